@@ -4,9 +4,7 @@
  * the data directory after `quorlite compact`. Requires Linux (`/proc`) and `sqlite3`.
  *
  *     npm run build && node bench/large-statements.mjs [--rows 10000000] [--row-bytes 200]
- *       [--memory-mib 1024] [--cgroup DIR] [--nodes 3] [--only REGEXP] [--release 0.3] [--json]
- *
- * `--release` runs the nodes of that release, from 0.3 on, instead of this build.
+ *       [--memory-mib 1024] [--cgroup DIR] [--nodes 3] [--only REGEXP] [--json]
  *
  * `--cgroup` names a memory cgroup that the user may write to, for example the one of
  * `systemd-run --user --scope -p Delegate=yes`. Each node then runs in a child of it that is limited
@@ -36,7 +34,6 @@ import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
 import { MAIN, startNodes } from './support/cluster.mjs';
 import { missedGoal, record } from './support/record.mjs';
-import { releasedRoot } from './support/released.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -46,11 +43,9 @@ const { values } = parseArgs({
     cgroup: { type: 'string' },
     nodes: { type: 'string', default: '1' },
     only: { type: 'string', default: '' },
-    release: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 });
-const main = values.release ? join(releasedRoot(values.release), 'dist/node/quorlite.js') : MAIN;
 const MIB = 1024 * 1024;
 const rows = Number(values.rows);
 const memoryBytes = Number(values['memory-mib']) * MIB;
@@ -95,7 +90,6 @@ const cgroups = values.cgroup === undefined ? [] : ids.map(createCgroup);
 const cluster = await startNodes(ids, {
   more: cgroups.length > 0 ? [] : ['--limits', `pageCacheBytes=${memoryBytes / 4}`],
   cgroupOf: (id) => cgroups[id - 1],
-  main,
 });
 const db = connect(cluster.urls);
 const file = join(cluster.folder, 'same.db');
@@ -247,7 +241,7 @@ async function hashExport(url) {
 
 async function compact() {
   const ms = await timed(() => {
-    const args = [main, 'compact', ...cluster.urls];
+    const args = [MAIN, 'compact', ...cluster.urls];
     execFileSync(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   });
   sqlite3('VACUUM');

@@ -1,5 +1,5 @@
 /**
- * Measures shared data, each figure beside its baseline. `docs/benchmarks.md` has the method. Exits with 1 if a ratio misses
+ * Measures shared data, most figures beside a baseline. `docs/benchmarks.md` has the method. Exits with 1 if a ratio misses
  * its goal. It needs Linux, and a file descriptor for each device (`ulimit -n`).
  *
  *     npm ci --prefix test/runtimes && npm run build

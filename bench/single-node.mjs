@@ -1,5 +1,5 @@
 /**
- * Compares one embedded node with the runtime's own SQLite and with release 0.5, soon after a start. Whole processes
+ * Compares one embedded node with the runtime's own SQLite, soon after a start. Whole processes
  * run in alternating rounds, with default options. Times are in milliseconds.
  *
  *     npm ci --prefix test/runtimes && npm run build && node bench/single-node.mjs [bun] [deno] [node] [--rounds 5]
@@ -8,7 +8,6 @@ import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
   cpSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   rmSync,
@@ -18,12 +17,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { releasedRoot } from './support/released.mjs';
 import { reportRounds } from './support/rounds.mjs';
 
 const ROOT = join(import.meta.dirname, '..');
 const RUNTIME_FLAGS = { bun: [], deno: ['run', '-A'], node: ['--no-warnings'] };
-const PACKAGES = { quorlite: ROOT, native: ROOT, released: releasedRoot('0.5') };
+const SIDES = ['quorlite', 'native'];
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -37,9 +35,8 @@ function createProject(runtime, side) {
   // Deno would treat a linked package as the project's own source, and read all of its files at each start.
   const installed = join(project, 'node_modules/quorlite');
   for (const path of ['package.json', 'dist/node', 'dist/wasm'])
-    cpSync(join(PACKAGES[side], path), join(installed, path), { recursive: true });
-  const packages = join(PACKAGES[side], 'node_modules');
-  if (existsSync(packages)) symlinkSync(packages, join(installed, 'node_modules'));
+    cpSync(join(ROOT, path), join(installed, path), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'));
   writeFileSync(join(project, 'package.json'), '{ "dependencies": { "quorlite": "*" } }');
   copyFileSync(join(import.meta.dirname, 'single-node/program.mjs'), join(project, 'program.mjs'));
 }
@@ -61,13 +58,10 @@ function measure(runtime, side) {
 }
 
 try {
-  // A release has its own packages only if their versions differ.
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  const sides = Object.keys(PACKAGES);
   for (const runtime of positionals.length > 0 ? positionals : Object.keys(RUNTIME_FLAGS)) {
-    for (const side of sides) createProject(runtime, side);
+    for (const side of SIDES) createProject(runtime, side);
     const rounds = Array.from({ length: Number(flags.rounds) }, () =>
-      Object.fromEntries(sides.map((side) => [side, measure(runtime, side)])),
+      Object.fromEntries(SIDES.map((side) => [side, measure(runtime, side)])),
     );
     reportRounds(runtime, rounds);
   }

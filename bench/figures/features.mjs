@@ -152,23 +152,10 @@ export const FEATURES = {
     const polls = get('polls');
     return [
       table(
-        [
-          `One write under ${number(option('subscribers'))} queries`,
-          'Reruns',
-          'CPU time',
-          'Release 0.5',
-          'Ratio',
-          'Goal',
-        ],
-        rowsOf(from('live'), LIVE_WRITES, (row) => [
-          number(row.runs),
-          duration(row.ms),
-          duration(row.baseMs),
-          ratio(row.ratio),
-          ratio(row.goal),
-        ]),
+        [`One write under ${number(option('subscribers'))} queries`, 'Reruns', 'CPU time'],
+        rowsOf(from('live'), LIVE_WRITES, (row) => [number(row.runs), duration(row.ms)]),
       ),
-      `In addition, the idle polls of 1,000 remote subscribers take ${duration(polls.ms)} of CPU time per second (release 0.5: ${duration(polls.baseMs)}).`,
+      `In addition, the idle polls of 1,000 remote subscribers take ${duration(polls.ms)} of CPU time per second.`,
     ];
   },
   databases: (from) => [

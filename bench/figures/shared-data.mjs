@@ -11,12 +11,8 @@ function sharedData(from) {
   const devices = number(option('devices'), 15);
   const rows = [
     ['write', `CPU time per write, ${devices} devices`, '10 devices', duration],
-    ['write and live queries', 'The same', `${devices} live queries of 0.5`, duration],
     ['actions HTTP', 'Actions per second, HTTP', '`txn`', number],
     ['actions connect', 'Actions per second, `connect`', '`txn`', number],
-    ['page, first visit', 'Web page, first visit', 'device of 0.5', duration],
-    ['page, reload', 'Web page, reload', 'device of 0.5', duration],
-    ['page, memory', 'Web page, memory', 'device of 0.5', (mib) => `${number(mib)} MiB`],
     ['load', `First load of ${count(option('rows'), 'row')}`, 'observer', duration],
   ].map(([name, label, baseline, format]) => {
     const figure = get(name);
@@ -29,8 +25,12 @@ function sharedData(from) {
     ];
   });
   const idle = get('idle second');
+  const [first, reload, memory] = ['first visit', 'reload', 'memory'].map(
+    (name) => get(`page, ${name}`).value,
+  );
   return [
     table(['Measure', 'Shared data', 'Baseline', 'Ratio', 'Goal'], rows),
+    `A web page starts in ${duration(first)} on its first visit and in ${duration(reload)} on a reload, and takes ${number(memory)} MiB of memory.`,
     `Without writes, a server with ${devices} devices takes ${duration(idle.value)} of CPU time per second to renew their pulls (10 devices: ${duration(idle.base)}).`,
   ];
 }

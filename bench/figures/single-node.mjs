@@ -26,8 +26,8 @@ export const SINGLE_NODE = {
     const { get } = from('single-node');
     const rows = Object.entries(RUNTIMES).flatMap(([title, runtime]) =>
       Object.entries(RUNTIME_LOADS).map(([label, load]) => {
-        const { quorlite, native, released } = get(runtime)[load];
-        const cells = [duration(quorlite.value), ...peerCells(native), ratio(released.ratio)];
+        const { quorlite, native } = get(runtime)[load];
+        const cells = [duration(quorlite.value), ...peerCells(native)];
         return [`${title}: ${label}`, ...cells];
       }),
     );
@@ -36,7 +36,7 @@ export const SINGLE_NODE = {
       return `${number(quorlite.value - native.value, 2)} MiB on ${title}`;
     });
     return [
-      table(['Load', 'Quorlite', 'Built-in SQLite', 'Speed ratio', 'Ratio to Quorlite 0.5'], rows),
+      table(['Load', 'Quorlite', 'Built-in SQLite', 'Speed ratio'], rows),
       `After its start, a node needs more memory than the built-in SQLite: ${memory.join(', ')}.`,
     ];
   },

@@ -1,14 +1,14 @@
 /**
- * One node of `live-scale.mjs`, from the build whose entry point is the argument. Each message calls one of `STEPS`.
+ * One node of `live-scale.mjs`. Each message calls one of `STEPS`.
  * Its subscribers call the node's service directly and never time out, so the CPU time of a write includes no idle polls.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { startNode } from '../../dist/node/index.js';
 import { freePort } from '../support/free-port.mjs';
 
 const ROWS_PER_ROOM = 20;
 const HOUR_MS = 3_600_000;
 
-const { startNode } = await import(process.argv[2]);
 const url = `http://127.0.0.1:${await freePort()}`;
 // On a busy machine, a rerun may wait long for a reader thread.
 const limits = { readDeadlineMs: 300_000 };

@@ -45,9 +45,9 @@ export function newDirectory() {
   return join(folder, randomUUID());
 }
 
-/** `list-N` belongs to `user-N`, modulo `users`. A server of an earlier `release` has the rows, but does not share them. */
-export async function startServer({ lists, users = lists, items, release, ...options }) {
-  const server = await startStepProcess(NODE, release);
+/** `list-N` belongs to `user-N`, modulo `users`. */
+export async function startServer({ lists, users = lists, items, ...options }) {
+  const server = await startStepProcess(NODE);
   const url = await server.call('start', {
     listen: '127.0.0.1:0',
     secretApi: SECRET,
@@ -63,7 +63,7 @@ export async function startServer({ lists, users = lists, items, release, ...opt
     INSERT INTO items SELECT hex(randomblob(16)), 'list-' || (value % ${lists}), hex(randomblob(20)), 0, 'user-0'
       FROM generate_series(0, ${items - 1})`,
   );
-  if (!release) await server.call('share', SHARING);
+  await server.call('share', SHARING);
   return { ...server, url };
 }
 

@@ -1,7 +1,7 @@
-/** A server or device in its own process, from the build whose entry point is the argument. Each message calls one of `STEPS`. */
+/** A server or device in its own process. Each message calls one of `STEPS`. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { startNode } from '../../dist/node/index.js';
 
-const { startNode } = await import(process.argv[2]);
 const PATIENT = { timeoutMs: 120_000 };
 let node;
 

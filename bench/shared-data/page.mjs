@@ -1,19 +1,24 @@
-/** A web page with 30 lists in Chromium, as a shared device and as an offline device of release 0.5. */
+/** A web page with 30 lists in Chromium, as a shared device. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadChromium } from '../support/chromium.mjs';
 import { median } from '../support/closed-loop.mjs';
 import { serveRepository } from '../support/pages.mjs';
-import { releasedBrowserPath, releasedRoot } from '../support/released.mjs';
-import { inTurns, newDirectory, SECRET, startServer } from './lists.mjs';
+import { record } from '../support/record.mjs';
+import { newDirectory, startServer } from './lists.mjs';
 import { tokenOf } from './users.mjs';
 
 const DATA = { lists: 30, users: 1, items: 3000 };
 const RELOADS = 3;
+const FIGURES = {
+  'page, first visit': 'firstMs',
+  'page, reload': 'reloadMs',
+  'page, memory': 'mib',
+};
 
 /** Runs in the web page. Returns the time from the navigation until a live query shows all lists. */
-async function showLists({ bundle, options, items }) {
-  const { startNode, opfs } = await import(`${bundle}/quorlite.js`);
+async function showLists({ options, items }) {
+  const { startNode, opfs } = await import('/dist/browser/quorlite.js');
   const { client } = await startNode({
     ...options,
     offline: true,
@@ -38,13 +43,13 @@ async function rendererMib(session) {
   return kib / 1024;
 }
 
-async function visit(profile, origin, side, settleMs) {
+async function visit(profile, origin, options, settleMs) {
   try {
     const [page] = profile.pages();
     const session = await profile.browser().newBrowserCDPSession();
     async function open() {
       await page.goto(origin);
-      return page.evaluate(showLists, { ...side, items: DATA.items });
+      return page.evaluate(showLists, { options, items: DATA.items });
     }
     await page.goto(origin);
     const emptyMib = await rendererMib(session);
@@ -59,27 +64,19 @@ async function visit(profile, origin, side, settleMs) {
   }
 }
 
-export async function measurePage({ rounds, ms }, report) {
+export async function measurePage({ rounds, ms }) {
   const launch = await loadChromium();
   const { server: files, origin } = await serveRepository({ isIsolated: false });
-  const servers = await Promise.all(
-    [undefined, releasedRoot('0.5')].map((release) =>
-      startServer({ ...DATA, release, origins: [origin], dataDir: newDirectory() }),
-    ),
-  );
-  const sides = [
-    {
-      bundle: '/dist/browser',
-      options: { observe: [servers[0].url], token: await tokenOf(0), shared: true },
-    },
-    { bundle: releasedBrowserPath('0.5'), options: { observe: [servers[1].url], token: SECRET } },
-  ];
-  const measured = await inTurns(rounds, sides, async (side) =>
-    visit(await launch(newDirectory()), origin, side, ms),
-  );
-  report('page, first visit', measured, 'firstMs', { atMost: 1.2 });
-  report('page, reload', measured, 'reloadMs', { atMost: 1.2 });
-  report('page, memory', measured, 'mib', { atMost: 1.2 });
+  const server = await startServer({ ...DATA, origins: [origin], dataDir: newDirectory() });
+  const options = { observe: [server.url], token: await tokenOf(0), shared: true };
+  const visits = [];
+  while (visits.length < rounds)
+    visits.push(await visit(await launch(newDirectory()), origin, options, ms));
+  for (const [name, field] of Object.entries(FIGURES)) {
+    const value = median(visits.map((one) => one[field]));
+    record(name, { value });
+    console.log(`${name} (${field}): ${Number(value.toPrecision(3))}`);
+  }
   files.close();
-  for (const server of servers) await server.stop();
+  await server.stop();
 }

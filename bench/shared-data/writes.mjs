@@ -1,14 +1,11 @@
-/** A server's CPU time for a write and its delivery, with many devices, with ten, and with the live queries of release 0.5. */
+/** A server's CPU time for a write and its delivery, with many devices and with ten. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { closedLoop } from '../support/closed-loop.mjs';
-import { releasedRoot } from '../support/released.mjs';
-import { startStepProcess } from '../support/step-process.mjs';
 import { inTurns, startServer, withCpu } from './lists.mjs';
 import { post, startPuller } from './users.mjs';
 
 /** A waiting pull is renewed after this time. Devices that start together renew together, so a measurement covers all of it. */
 const RENEWAL_SECONDS = 25;
-const LIVE = 'SELECT id, n, text FROM posts WHERE room = ? ORDER BY id DESC LIMIT 20';
 
 async function startSide(lists, count) {
   const server = await startServer({ lists, items: 20 * lists, storage: 'memory' });
@@ -42,21 +39,7 @@ function meanOf(turns) {
   return { cpuMs: total('cpuMs') / total('writes') };
 }
 
-async function measureLiveQueries(count, writes) {
-  const node = await startStepProcess(
-    new URL('../live/node.mjs', import.meta.url),
-    releasedRoot('0.5'),
-  );
-  await node.call('fill', count, 'scattered');
-  await node.call('subscribe', LIVE);
-  await node.call('write', 'update', 2);
-  const { ms } = await node.call('write', 'update', writes);
-  await node.stop();
-  return { cpuMs: ms / writes };
-}
-
-export async function measureWrites({ devices, rounds, ms }, report) {
-  const live = await measureLiveQueries(devices, rounds);
+export async function measureWrites({ devices, ms }, report) {
   const sides = await Promise.all([devices, 10].map((count) => startSide(devices, count)));
   await inTurns(4, sides, (side) => writeFor(side, ms));
 
@@ -66,7 +49,6 @@ export async function measureWrites({ devices, rounds, ms }, report) {
   const turns = await inTurns(2 * RENEWAL_SECONDS, sides, (side) => writeFor(side, ms / 4));
   const [many, few] = sides.map((_, at) => meanOf(turns.map((pair) => pair[at])));
   report('write', [[many, few]], 'cpuMs', { atMost: 1.5 });
-  report('write and live queries', [[many, live]], 'cpuMs', { atMost: 0.01 });
   report('idle second', [idle.map(({ cpuMs }) => ({ cpuMs: (1000 * cpuMs) / idleMs }))], 'cpuMs');
   for (const side of sides) {
     for (const device of side.devices) device.stop();

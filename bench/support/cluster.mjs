@@ -17,7 +17,7 @@ export function startThree(watched = false) {
 /**
  * Starts all `ids` except `embedded`, which the caller starts. `prepare` receives each data
  * directory first. `more` adds command-line flags. `cgroupOf` returns the directory of a node's
- * cgroup. `main` is the CLI of another build.
+ * cgroup.
  */
 export async function startNodes(
   ids,
@@ -29,7 +29,6 @@ export async function startNodes(
     log = 'warn',
     scheme = 'http',
     cgroupOf = () => {},
-    main = MAIN,
   } = {},
 ) {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
@@ -40,7 +39,7 @@ export async function startNodes(
 
   function start(id) {
     const flags = ['--id', id, '--nodes', nodes, '--data-dir', join(folder, `node-${id}`)];
-    const args = [main, 'serve', ...flags.map(String), '--log', log, ...more];
+    const args = [MAIN, 'serve', ...flags.map(String), '--log', log, ...more];
     const stdio = ['ignore', 'ignore', 'inherit'];
     if (watched) {
       args.unshift('--import', new URL('event-loop-monitor.mjs', import.meta.url).href);

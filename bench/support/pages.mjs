@@ -7,12 +7,7 @@ import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';
 
 const ROOT = join(import.meta.dirname, '../..');
-const SERVED = [
-  '/dist/browser/*',
-  '/bench/*',
-  '/node_modules/@sqlite.org/*',
-  '/node_modules/.released/*',
-];
+const SERVED = ['/dist/browser/*', '/bench/*', '/node_modules/@sqlite.org/*'];
 
 export function installPglite() {
   const cwd = join(ROOT, 'bench/pglite');
