@@ -257,6 +257,9 @@ for (const name of ['Uint8Array', 'ArrayBuffer']) {
       return made;
     },
   });
+  // Libraries compare an array's constructor with the global. Methods such as `subarray` still bypass the proxy.
+  original.prototype.constructor = global[name];
+  Object.defineProperty(original, Symbol.species, { value: original });
 }
 
 // Bindings.
