@@ -130,7 +130,7 @@ test('top shows rates, error codes and plans, and escapes control characters in 
 });
 
 test('doctor reports the wrong clock of a single node, and the date that it leaves in the log', async () => {
-  const cluster = await clusterOf(1, ['--feature-level', '5']);
+  const cluster = await clusterOf(1);
   const node = cluster.nodes[0]!;
   const clock = join(cluster.directory, 'clock.cjs');
   writeFileSync(clock, 'const { now } = Date; Date.now = () => now() + 3_690_000;');
