@@ -94,6 +94,8 @@ export interface DatabaseFile {
   readonly root: string;
   /** The application's `QUORLITE_DATABASE_PREFIX`, or an empty string. */
   readonly prefix: string;
+  /** The name of the application that the database belongs to, if it has one. */
+  readonly application?: string | undefined;
   /** The permission bits. */
   readonly mode: number;
   /** The recorded modification time, in Unix milliseconds. */

@@ -222,6 +222,8 @@ export const timeZoneMarks = 8;
 export const ambiguousDistance = 8;
 /** `PRAGMA locking_mode = EXCLUSIVE` fails if it is sent alone. */
 export const exclusiveMode = 8;
+/** A file record can name its application. */
+export const fileApplications = 8;
 /** The leader marks the indexes that it could not rebuild, and a statement that would use one fails. */
 export const wrongIndexes = 8;
 /** Hashed state, and the limits that decide whether a write is applied, do not depend on the wording of an error. */

@@ -223,10 +223,10 @@ const unprotect: Operate<DatabaseRecord> = ([named]) => {
   return (records, at) => update(records, existing(records, name), { protected: false }, at);
 };
 
-const setFile: Operate<DatabaseRecord> = ([named, given, json, flag]) => {
+const setFile: Operate<DatabaseRecord> = ([named, given, json, flag], level) => {
   const name = databaseNameIn(named);
   const id = integerIn(given, 'an id', MAIN_ID, MAX_ID);
-  const file = fileIn(json);
+  const file = fileIn(json, level);
   const protects = flag === 1 || undefined;
   return (records, at) => {
     const record = changeable(records, name, id);
@@ -333,14 +333,17 @@ export function infoOf(
 }
 
 /** Undefined for null. */
-export function fileIn(json: BoundValue = null): DatabaseFile | undefined {
-  if (json === null) return undefined;
-  const { path, root, prefix, mode, modifiedAt, declaredPath } = (jsonIn(json) ??
-    {}) as DatabaseFile;
-  const file = { path, root, prefix, mode, modifiedAt, ...(declaredPath && { declaredPath }) };
+export function fileIn(json: BoundValue | undefined, level: number): DatabaseFile | undefined {
+  if (json === null || json === undefined) return undefined;
+  const given = (jsonIn(json) ?? {}) as DatabaseFile;
+  const { path, root, prefix, mode, modifiedAt, declaredPath } = given;
+  const application = level >= Since.fileApplications ? given.application : undefined;
+  const optional = { ...(declaredPath && { declaredPath }), ...(application && { application }) };
+  const file = { path, root, prefix, mode, modifiedAt, ...optional };
   const isValid =
-    [path, root, prefix, declaredPath ?? ''].every((text) => typeof text === 'string') &&
-    [mode, modifiedAt].every(Number.isFinite);
+    [path, root, prefix, declaredPath ?? '', application ?? ''].every(
+      (text) => typeof text === 'string',
+    ) && [mode, modifiedAt].every(Number.isFinite);
   if (isValid && fitsCatalog(file)) return file;
   throw badRequest(
     `a file record has ${Object.keys(file).join(', ')}, in up to ${MAX_FILE_RECORD_BYTES} bytes`,

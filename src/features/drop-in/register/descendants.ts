@@ -21,7 +21,7 @@ const { existsSync, realpathSync } = process.getBuiltinModule('node:fs');
 
 /** The settings that hold no credential. */
 const PUBLIC_SETTING =
-  /^QUORLITE_(?:URL|NODES|NODE_ID|LISTEN|DATA_DIR|READ_LEASES|ROOT|DATABASE_PREFIX|FILES|(?:LOCAL|REPLICATED|REPLACEABLE)_FILES|TIMEOUT_MS|UNDO_MS|BEGIN|LIMITS|LOG|LOG_FORMAT)$/;
+  /^QUORLITE_(?:URL|NODES|NODE_ID|LISTEN|DATA_DIR|READ_LEASES|ROOT|APPLICATION|DATABASE_PREFIX|FILES|(?:LOCAL|REPLICATED|REPLACEABLE)_FILES|TIMEOUT_MS|UNDO_MS|BEGIN|LIMITS|LOG|LOG_FORMAT)$/;
 
 function preloadPath(): string {
   return fileURLToPath(new URL('./inherited.ts', import.meta.url));

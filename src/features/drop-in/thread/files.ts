@@ -51,13 +51,15 @@ export class ThreadFiles {
   #timer: NodeJS.Timeout | undefined;
 
   /** Throws `CONFIG_INVALID`. */
-  constructor(env: Environment, directory: string, isCommand: boolean) {
+  constructor(given: Environment, directory: string, isCommand: boolean) {
+    const env = { ...given, QUORLITE_ROOT: resolve(directory, given['QUORLITE_ROOT'] ?? '') };
+    const isRootSet = Boolean(given['QUORLITE_ROOT']);
     const { root, declared } = new DatabaseNames(env);
-    const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
+    const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = given;
     this.#env = env;
     this.root = root;
     this.declared = declared;
-    this.#settings = { ...readSettings(env, root, directory), isCommand };
+    this.#settings = { ...readSettings(env, root, directory), isRootSet, isCommand };
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
     this.#dataDirectory = url ? null : realPath(own);
   }
@@ -189,7 +191,7 @@ export class ThreadFiles {
   }
 }
 
-/** Makes the paths in the settings absolute. Throws `CONFIG_INVALID`. */
+/** Adds the inherited settings, and makes the path of the configuration file absolute. Throws `CONFIG_INVALID`. */
 function readEnvironment(variables: Environment, directory: string): Environment {
   const env = withInherited(variables);
   if (env === null) {
@@ -199,12 +201,8 @@ function readEnvironment(variables: Environment, directory: string): Environment
       { hint: 'add them to its env option; they are not passed on if they may hold credentials' },
     );
   }
-  const { QUORLITE_ROOT: root, QUORLITE_CONFIG: config } = env;
-  return {
-    ...env,
-    QUORLITE_ROOT: resolve(directory, root ?? ''),
-    ...(config && { QUORLITE_CONFIG: resolve(directory, config) }),
-  };
+  const config = env['QUORLITE_CONFIG'];
+  return config ? { ...env, QUORLITE_CONFIG: resolve(directory, config) } : env;
 }
 
 let files: ThreadFiles | undefined;

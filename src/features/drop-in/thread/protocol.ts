@@ -10,6 +10,8 @@ export interface Settings {
   readonly env: Environment;
   /** See `DatabaseNames`. */
   readonly root: string;
+  /** Whether the root comes from `QUORLITE_ROOT`, and not from the working directory. */
+  readonly isRootSet?: boolean;
   /** What a relative data directory refers to. In a child process, it can be the parent's working directory. */
   readonly directory: string;
   readonly timeoutMs: number;

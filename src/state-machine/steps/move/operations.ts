@@ -164,7 +164,7 @@ const writeRecords = filling(([number, time, given]) => {
 });
 
 const verify = filling(([pageCount, hash, checksum, json, readOnly, fileJson], level) => {
-  const file = level >= Since.fileRecords ? fileIn(fileJson) : undefined;
+  const file = level >= Since.fileRecords ? fileIn(fileJson, level) : undefined;
   const limits = changed({}, limitsIn(json, level));
   return (incoming, id, at) => {
     const found = `${at.databaseBytes!(id) / PAGE_SIZE} ${at.databaseHash!(id)} ${incoming.records?.checksum}`;

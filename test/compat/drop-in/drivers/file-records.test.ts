@@ -55,6 +55,12 @@ async function infoOf(client: Client, prefix: string): Promise<DatabaseInfo> {
   return (await client.databases.list({ prefix }))[0]!;
 }
 
+function packageNamed(name: string): string {
+  const directory = scratchDirectory();
+  writeFileSync(join(directory, 'package.json'), JSON.stringify({ name }));
+  return directory;
+}
+
 describeFiles('the records of files', () => {
   test('an open protects a declared database, if its token may', async () => {
     const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
@@ -99,13 +105,10 @@ describeFiles('the records of files', () => {
 
     // The application is in a subdirectory of the new machine's root.
     const second = startApplication(two, env);
-    await second.run(
-      `fs.mkdirSync('app/data', { recursive: true }); add('app/data/a.db', 2); add('c.db', 3)`,
-    );
+    await second.run(`fs.mkdirSync('app/data', { recursive: true }); add('c.db', 3)`);
+    const refusal = await second.failure(`add('app/data/a.db', 2)`);
+    expect(refusal.message).toContain(`QUORLITE_ROOT=${join(two, 'app')};`);
     await second.end();
-    expect(second.stderr.match(/new database \S+|has the database \S+|set QUORLITE_ROOT/g)).toEqual(
-      ['new database app@data@a.db', 'has the database data@a.db', 'set QUORLITE_ROOT'],
-    );
     await fileCommand(one, env, 'fetch', 'empty.db');
     expect(await runOnce(two, env, `return fs.existsSync('empty.db')`)).toBe(true);
   });
@@ -129,10 +132,10 @@ describeFiles('the records of files', () => {
     expect(await runOnce(cwd, { ...env, QUORLITE_DATABASE_PREFIX: 'other.' }, read)).toEqual([]);
   });
 
-  test('nor does a file whose path ends like a record, unless both are declared', async () => {
+  test('nor does a file whose path ends like a record, unless both are declared under a certain root', async () => {
     const { env: cluster, node } = await startCluster();
     const declaring = (files: string) => ({ ...cluster, QUORLITE_REPLICATED_FILES: files });
-    await runOnce(scratchDirectory(), declaring('a.db'), `add('a.db', 1)`);
+    await runOnce(packageNamed('shop'), declaring('a.db'), `add('a.db', 1)`);
     const cwd = scratchDirectory();
     const root = join(cwd, 'app');
     const env = declaring(join(root, 'a.db'));
@@ -143,8 +146,37 @@ describeFiles('the records of files', () => {
     expect(await node.client.databases.list({ prefix: 'app' })).toEqual([]);
     const read = `return withFile('app/a.db', valuesOf)`;
     expect(await runOnce(cwd, { ...env, QUORLITE_ROOT: root }, read)).toEqual([1]);
-    const second = `fs.mkdirSync('app'); ${read}`;
-    expect(await runOnce(scratchDirectory(), declaring('a.db,app/a.db'), second)).toEqual([]);
+    const both = declaring('**/a.db');
+    const openIn = (name: string) =>
+      `fs.mkdirSync('${name}'); return withFile('${name}/a.db', valuesOf)`;
+    const workspace = startApplication(packageNamed('workspace'), both);
+    expect((await workspace.failure(openIn('app'))).message).toContain('may be the file of');
+    expect(await runOnce(packageNamed('shop'), both, openIn('one'))).toEqual([]);
+    const withRoot = { ...both, QUORLITE_ROOT: '.' };
+    expect(await runOnce(scratchDirectory(), withRoot, openIn('two'))).toEqual([]);
+  });
+
+  test('a second application does not get the database of the first', async () => {
+    const { env, node } = await startCluster();
+    const read = `return withFile('a.db', valuesOf)`;
+    // The first record has no application, like those of release 0.7.
+    await runOnce(scratchDirectory(), env, `add('a.db', 1)`);
+    const shop = packageNamed('shop');
+    expect(await runOnce(shop, env, read)).toEqual([1]);
+    expect((await infoOf(node.client, 'a.db')).file?.application).toBe('shop');
+    for (const cwd of [packageNamed('blog'), scratchDirectory()]) {
+      const other = startApplication(cwd, env);
+      for (const call of [`add('a.db', 2)`, `fs.existsSync('a.db')`])
+        expect((await other.failure(call)).message, call).toContain('QUORLITE_APPLICATION=shop');
+    }
+    const blog = packageNamed('blog');
+    expect(await runOnce(blog, { ...env, QUORLITE_DATABASE_PREFIX: 'b.' }, read)).toEqual([]);
+    const renamed = { ...env, QUORLITE_APPLICATION: 'shop' };
+    expect(await runOnce(packageNamed('store'), renamed, read)).toEqual([1]);
+    expect(await runOnce(packageNamed('shop'), env, read)).toEqual([1]);
+    const sameFile = `return withFile(${JSON.stringify(join(shop, 'a.db'))}, valuesOf)`;
+    const declared = { ...env, QUORLITE_REPLICATED_FILES: shop, QUORLITE_REPLACEABLE_FILES: '' };
+    expect(await runOnce(blog, declared, sameFile)).toEqual([1]);
   });
 
   test('a client that has lost its URL starts no node', async () => {

@@ -23,9 +23,10 @@ import { notice } from '../log.ts';
 import { Provisioner } from '../provision.ts';
 import { hasCode } from '../retry.ts';
 import { adopt } from './adoption.ts';
+import { Application } from './application.ts';
 import { InUse } from './in-use.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
-import { namedLikeSource, refusal, rootChanged } from './messages.ts';
+import { namedLikeSource, refusal } from './messages.ts';
 import { Mirror, type MirrorDeps, type Urgency } from './mirror.ts';
 import { openingAction } from './opening.ts';
 import { Outage } from './outage.ts';
@@ -66,6 +67,7 @@ export class ApplicationFiles {
   readonly settings: Settings;
   readonly names: DatabaseNames;
   readonly declared: DeclaredFiles;
+  readonly application: Application;
   readonly inUse: InUse = new InUse();
   readonly outage: Outage;
   readonly records: FileRecords = new FileRecords(this);
@@ -83,8 +85,6 @@ export class ApplicationFiles {
   readonly #seen = new Map<string, number>();
   readonly #stamps: MirrorDeps['stamps'] = new Map();
   readonly #reported = new Set<string>();
-  /** The ids of the databases that `#reportOtherRoot` has considered. */
-  readonly #explained = new Set<number>();
   /** How many calls of `open` are running for each path. */
   readonly #opening = new Map<string, number>();
   readonly #unreplicated: UnreplicatedFiles = new UnreplicatedFiles(this);
@@ -94,6 +94,7 @@ export class ApplicationFiles {
     this.settings = settings;
     this.names = new DatabaseNames({ ...settings.env, QUORLITE_ROOT: settings.root });
     this.declared = this.names.declared;
+    this.application = new Application(this.names, settings);
     this.holdsLock = holdsLock;
     this.#hosts = hosts;
     this.outage = new Outage(settings.timeoutMs, async () => {
@@ -110,6 +111,7 @@ export class ApplicationFiles {
       const locator = new Locator(
         host,
         this.names,
+        this.application,
         timeoutMs,
         this.#hosts.encryption,
         provisioner,
@@ -211,7 +213,6 @@ export class ApplicationFiles {
       const state = stateOf(path);
       // An empty file is an empty database, which needs no permission to be created.
       const provision = { name, path, create: create || found.kind !== 'missing', isOwnFile };
-      if (location.id === null) await this.#reportOtherRoot(locator, location);
       if (await provisioner.provide(provision, action === 'import')) imported = state;
       location = await locator.locate(path);
     }
@@ -245,16 +246,6 @@ export class ApplicationFiles {
     // An instance without the file may have recorded it first.
     if (imported !== undefined && location.info?.file) this.records.changed(path, 'mode');
     return { name, mirror: shared.mirror };
-  }
-
-  /** It only warns, because the declared files include both, and one application can have two files of the same name. */
-  async #reportOtherRoot(locator: Locator, location: Location): Promise<void> {
-    const earlier = await locator.underOtherRoot(location.path);
-    if (earlier === undefined || this.#explained.has(earlier.id)) return;
-    this.#explained.add(earlier.id);
-    // A database that this process uses for another file is not that of this one.
-    if (![...this.#seen.values()].includes(earlier.id))
-      notice(rootChanged(location, this.names.root, earlier));
   }
 
   close(mirror: Mirror): void {

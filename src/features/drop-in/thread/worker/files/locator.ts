@@ -20,6 +20,7 @@ import { notice } from '../log.ts';
 import type { Provisioner } from '../provision.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import { isAncestor, type ReplicaState } from './ancestry.ts';
+import type { Application } from './application.ts';
 import { decide } from './decision.ts';
 import { factsOf, writtenHash } from './facts.ts';
 import {
@@ -28,6 +29,7 @@ import {
   keyMissing,
   lostWritesOfDeleted,
   neverOpened,
+  ofOtherApplication,
   recordedUnderOtherRoot,
 } from './messages.ts';
 import { OtherRoots } from './other-roots.ts';
@@ -91,6 +93,7 @@ export class Locator {
   readonly limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
   readonly encryption: Encryption;
   readonly #names: DatabaseNames;
+  readonly #application: Application;
   readonly #provisioner: Provisioner;
   readonly #keys: CopyKeys;
   #cluster: string | undefined;
@@ -101,6 +104,7 @@ export class Locator {
   constructor(
     host: Host,
     names: DatabaseNames,
+    application: Application,
     timeoutMs: number,
     encryption: Encryption,
     provisioner: Provisioner,
@@ -111,6 +115,7 @@ export class Locator {
     this.host = host;
     this.encryption = encryption;
     this.#names = names;
+    this.#application = application;
     this.limits = { timeoutMs, waitForLongWrites: true };
   }
 
@@ -148,7 +153,11 @@ export class Locator {
     const id = info?.id ?? null;
     const isEncrypted = this.encryption === 'on';
     const base = { path, name, cluster, id, info, isEncrypted, sidecar, record, found };
-    if (stamp?.cluster === cluster && stamp.database === id) return { ...base, relation: 'own' };
+    const isOwn = stamp?.cluster === cluster && stamp.database === id;
+    // Programs that open the very same file share its data, as with SQLite.
+    if (info !== null && !(isOwn && isHere) && this.#application.isOfOther(path, info))
+      throw ofOtherApplication(path, this.#application.name, info);
+    if (isOwn) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
     const orphan: Location = { ...base, relation: 'orphan' };
     if (stamp.cluster !== cluster) return orphan;
@@ -172,16 +181,20 @@ export class Locator {
     if (!declared.declares(path) || assigned.has(path)) return;
     const { otherRoots } = await this.#currentSpellings();
     const earlier = otherRoots.ofPath(path);
-    if (earlier !== undefined && (await this.#stillExists(earlier)))
+    if (earlier !== undefined && (await this.#reread(earlier)) !== null)
       throw recordedUnderOtherRoot(path, root, earlier);
-    for (const similar of otherRoots.ofEnd(path))
-      if (!otherRoots.hasDeclaredFile(similar) && (await this.#stillExists(similar)))
-        throw endRecordedUnderOtherRoot(path, root, similar);
+    for (const found of otherRoots.ofEnd(path)) {
+      const similar = await this.#reread(found);
+      if (similar === null) continue;
+      const areTwoFiles = otherRoots.hasDeclaredFile(found) && this.#application.hasRootOf(similar);
+      if (!areTwoFiles) throw endRecordedUnderOtherRoot(path, root, found);
+    }
   }
 
-  /** A database may have been deleted since the search. */
-  async #stillExists({ name, id }: DatabaseInfo): Promise<boolean> {
-    return (await this.infoOf(name))?.id === id;
+  /** Null if the database has been deleted since the search. */
+  async #reread({ name, id }: DatabaseInfo): Promise<DatabaseInfo | null> {
+    const info = await this.infoOf(name);
+    return info?.id === id ? info : null;
   }
 
   #mayHaveLostWrites(location: Location, { last }: Tombstone): boolean {
@@ -305,11 +318,6 @@ export class Locator {
   /** The databases that have another name than their recorded file would get now, by path. */
   async otherSpellings(): Promise<ReadonlyMap<string, string>> {
     return (await this.#currentSpellings()).names;
-  }
-
-  /** The database that the file may have had under another root. */
-  async underOtherRoot(path: string): Promise<DatabaseInfo | undefined> {
-    return (await this.#currentSpellings()).otherRoots.ofEnd(path)[0];
   }
 
   #currentSpellings(): Promise<Spellings> {

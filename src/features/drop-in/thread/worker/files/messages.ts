@@ -172,12 +172,19 @@ export function rewritesWholeFile(path: string): string {
   return `each update of ${path} writes the whole file, because this process cannot see the locks of all other programs. To avoid that, install perl, and on Deno also allow running programs`;
 }
 
-export function rootChanged(
-  file: NamedFile,
-  root: string,
-  { name, file: earlier }: DatabaseInfo,
-): string {
-  return `${file.path} gets the new database ${file.name} under the root ${root}, but the cluster has the database ${name} for ${earlier!.path} under the root ${earlier!.root}. If that is the same file, the application does not see its data: stop it, set QUORLITE_ROOT to the corresponding directory, and move ${file.path} and its -quorlite directory away`;
+export function ofOtherApplication(
+  path: string,
+  own: string | undefined,
+  { name, file }: DatabaseInfo,
+): QuorliteError {
+  const other = file!.application!;
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} would get the database ${name} of the application ${other}, but this application ${own ? `is ${own}` : 'has no package name'}, so nothing was changed`,
+    {
+      hint: `give this application its own QUORLITE_DATABASE_PREFIX; if it is meant to use that data, set QUORLITE_APPLICATION=${quoted(other)}`,
+    },
+  );
 }
 
 export function recordedUnderOtherRoot(
@@ -205,7 +212,7 @@ export function endRecordedUnderOtherRoot(
     'CONFIG_INVALID',
     `${path} may be the file of the database ${name}, which was ${file!.path} under the root ${file!.root}, but would get a new one under this process's root ${root}, so nothing was changed`,
     {
-      hint: `if it is the same file, set QUORLITE_ROOT=${quoted(matchingRoot)}; otherwise give a new application its own QUORLITE_DATABASE_PREFIX, or name this file's database in QUORLITE_FILES`,
+      hint: `if it is the same file, set QUORLITE_ROOT=${quoted(matchingRoot)}; if the application has both files, declare both and set QUORLITE_ROOT=${quoted(root)}; give a new application its own QUORLITE_DATABASE_PREFIX`,
     },
   );
 }

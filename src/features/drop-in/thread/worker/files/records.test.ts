@@ -6,6 +6,7 @@ import { DeclaredFiles } from '../../../declared-files.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { Host } from '../host.ts';
 import { Provisioner } from '../provision.ts';
+import { Application } from './application.ts';
 import { Locator, mirroredFileOf } from './locator.ts';
 import { FileRecords } from './records.ts';
 
@@ -20,11 +21,13 @@ test('only a first open and a batch of commits change the catalog', async () => 
   async function open(root: string) {
     const names = new DatabaseNames({ QUORLITE_ROOT: root });
     const declared = new DeclaredFiles({ QUORLITE_REPLICATED_FILES: 'a.db' }, root);
-    const records = new FileRecords({ names, declared, noticeOnce: expect.fail });
+    const application = new Application(names, { env: {} });
+    const records = new FileRecords({ names, declared, application, noticeOnce: expect.fail });
     const host = { client } as Host;
     const locator = new Locator(
       host,
       names,
+      application,
       30_000,
       'unset',
       new Provisioner(host, 30_000, []),

@@ -14,6 +14,7 @@ import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import type { DatabaseNames } from '../../../names.ts';
+import type { Application } from './application.ts';
 import type { Location, Locator } from './locator.ts';
 
 /** How long the time of a write may stay unrecorded. Recording each one would double the log entries. */
@@ -32,6 +33,7 @@ interface Change extends Partial<Attributes> {
 interface Files {
   readonly names: DatabaseNames;
   readonly declared: DeclaredFiles;
+  readonly application: Application;
   noticeOnce(text: string): void;
 }
 
@@ -84,11 +86,14 @@ export class FileRecords {
     const addsLink = declaredPath && info?.file?.path === path && !info.file.declaredPath;
     // `QUORLITE_FILES` can assign any name.
     const prefix = name.startsWith(names.prefix) ? names.prefix : '';
+    const application = info?.file?.application ?? this.#files.application.recordedName;
     // A program with a shorter prefix can have opened the database under another file name.
-    if (info?.file !== undefined && info.file.prefix.length >= prefix.length && !addsLink)
-      return undefined;
+    if (info?.file !== undefined && info.file.prefix.length >= prefix.length && !addsLink) {
+      const named = { ...info.file, application };
+      return application !== info.file.application && fitsCatalog(named) ? named : undefined;
+    }
     const { mode = 0o644, modifiedAt = Date.now() } = attributesOf(path) ?? {};
-    const file = { path, declaredPath, root: names.root, prefix, mode, modifiedAt };
+    const file = { path, declaredPath, root: names.root, prefix, application, mode, modifiedAt };
     return fitsCatalog(file) ? file : undefined;
   }
 
