@@ -55,6 +55,8 @@ export class Provider {
       aud: 'db',
       sub: 'ada',
       exp: Date.now() / 1000 + 3600,
+      // A JWT that names databases needs its time of issue.
+      ...(JSON.stringify(claims).includes('"databases"') && { iat: Date.now() / 1000 }),
       ...(!('scope' in claims) && { quorlite: { rights: ['read'] } }),
     };
     const signed = [

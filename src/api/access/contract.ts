@@ -20,6 +20,8 @@ export interface Holder {
   readonly grant: Grant;
   /** See `StoredToken`. */
   readonly databaseIds?: readonly DatabaseId[] | undefined;
+  /** The `iat` of a JWT whose claim names a database, in seconds. */
+  readonly issuedAt?: number | undefined;
   /** Milliseconds since the Unix epoch. */
   readonly expiresAt: number | null;
 }

@@ -152,7 +152,7 @@ test('frames', () => {
 test('a user has default limits, which all their JWTs share and which leave others alone', async () => {
   const admit = open();
   const ada = await admit();
-  const renewed = await admit({ quorlite: { rights: ['sync'], databases: ['main', 'other'] } });
+  const renewed = await admit({ quorlite: { rights: ['sync'], databases: ['main', 'other*'] } });
   const bob = await admit({ sub: 'bob' });
   const codes = await Promise.all(Array.from({ length: 1001 }, () => send(ada, action())));
   expect(codes.indexOf('RATE_LIMITED')).toBe(1000);

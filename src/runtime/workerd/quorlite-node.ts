@@ -3,6 +3,7 @@
 import { checkRight } from '../../api/access/guard/rights.ts';
 import type { SharingDefinition } from '../../client/contract.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import {
   closeSocket,
   closeSockets,
@@ -28,7 +29,12 @@ import {
 } from './contract.ts';
 import { EXISTING_ONLY } from './databases.ts';
 import { Hibernation, maySleep, SLEEP_MS } from './hibernation.ts';
-import { createIncarnation, INCARNATION_HEADER, incarnationOf } from './incarnation.ts';
+import {
+  createIncarnation,
+  creationTimeOf,
+  INCARNATION_HEADER,
+  incarnationOf,
+} from './incarnation.ts';
 import { withIssuedTokens } from './issued-tokens.ts';
 import {
   type Migrator,
@@ -40,6 +46,7 @@ import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
 import { trySetAlarm } from './platform.ts';
 import { startError } from './platform-errors.ts';
+import { withListedTokens } from './provider-tokens.ts';
 import { withStoredKeys } from './stored-keys.ts';
 
 /** Interval of the alarm that restarts an evicted voter, or a database whose backup may be incomplete. */
@@ -220,12 +227,17 @@ export class QuorliteNode {
   }
 
   #isObjectOf(id: number): boolean {
+    // Without a name or a binding, only the path is left.
+    return this.#hasName(`node-${id}`) ?? true;
+  }
+
+  /** Undefined if the object cannot know. */
+  #hasName(name: string): boolean | undefined {
     const own = this.ctx.id;
-    const name = `node-${id}`;
     if (own?.name !== undefined) return own.name === name;
-    // Some runtimes do not pass the name to the object. Without a binding, only the path is left.
+    // Some runtimes do not pass the name to the object.
     const namespace = this.env[BINDING] as ObjectNamespace | undefined;
-    if (own === undefined || namespace === undefined) return true;
+    if (own === undefined || namespace === undefined) return undefined;
     return String(namespace.idFromName(name)) === String(own);
   }
 
@@ -271,15 +283,25 @@ export class QuorliteNode {
     const resolved = withStoredKeys(resolveObjectConfig(this.configure(id), id), this.ctx.storage);
     const { backup } = resolved;
     this.#hasAutomaticBackups = backup !== null && (backup.continuous || backup.cron !== 'off');
-    const own = id === STANDALONE ? this.ctx.id : undefined;
-    const database = own && { objectId: String(own), incarnation: incarnationOf(this.ctx.storage) };
     return openObjectNode({
-      resolved: database ? withIssuedTokens(resolved, database) : resolved,
+      resolved: id === STANDALONE ? this.#withOwnTokens(resolved) : resolved,
       storage: this.ctx.storage,
       namespace: this.env[BINDING] as ObjectNamespace | undefined,
       ownsAlarm: true,
       sockets: this.#sockets,
     });
+  }
+
+  /** Makes a standalone database accept only the JWTs that are meant for it. */
+  #withOwnTokens(resolved: ResolvedConfig): ResolvedConfig {
+    const { id, storage } = this.ctx;
+    const incarnation = incarnationOf(storage);
+    const listed = withListedTokens(resolved, {
+      name: id?.name,
+      createdAt: creationTimeOf(incarnation),
+      hasName: (name) => this.#hasName(name) === true,
+    });
+    return id ? withIssuedTokens(listed, { objectId: String(id), incarnation }) : listed;
   }
 
   /** Undefined if a subclass has WebSockets of its own, because its broadcasts would reach the devices. */

@@ -52,7 +52,8 @@ export function urlOf(id: number, database: string = MAIN): string {
 }
 
 export function issueJwt(sub: string, quorlite: Grant): string {
-  const claims = { sub, exp: Math.floor(Date.now() / 1000) + JWT_SECONDS, quorlite };
+  const iat = Math.floor(Date.now() / 1000);
+  const claims = { sub, iat, exp: iat + JWT_SECONDS, quorlite };
   const [header, payload] = [{ alg: 'HS256' }, claims].map((part) =>
     Buffer.from(JSON.stringify(part)).toString('base64url'),
   );

@@ -57,12 +57,16 @@ describe.skipIf(MISSING_WORKERD)(`tenants ${MISSING_WORKERD}`, { timeout: 120_00
     return (await response.json()).token;
   }
 
+  function jwtFor(databases: string[] | undefined, claims: object = {}): string {
+    return provider.issue({ quorlite: { rights: ['write'], databases }, ...claims });
+  }
+
   const CREDENTIALS: { readonly [kind: string]: (tenant: Tenant) => Promise<string> } = {
     'an issued token': async ({ issued }) => issued,
     'a stored token': stored,
     'the ticket of an issued token': ({ url, issued }) => ticketOf(url, issued),
     'the ticket of a stored token': async (tenant) => ticketOf(tenant.url, await stored(tenant)),
-    "the ticket of a provider's JWT": ({ url }) => ticketOf(url, provider.issue()),
+    "the ticket of a provider's JWT": ({ url }) => ticketOf(url, jwtFor(['*'])),
     'the ticket of the secret': ({ url }) => ticketOf(url, SECRET),
   };
 
@@ -112,6 +116,22 @@ describe.skipIf(MISSING_WORKERD)(`tenants ${MISSING_WORKERD}`, { timeout: 120_00
       expect(await codesOf(foreign)).toEqual(['STREAM_EXPIRED', 'TRANSACTION_ENDED']);
       expect(await codesOf(local)).toEqual([undefined, undefined]);
     });
+  });
+
+  test("a provider's JWT opens only the databases that it lists, and no later one", async () => {
+    const tenants = [await create('team-a'), await create('main')];
+    const statusesOf = (token: string) =>
+      Promise.all(
+        tenants.map(
+          async ({ url }) => (await ask(url, token, '/v1/query', { sql: 'SELECT 1' })).status,
+        ),
+      );
+    expect(await statusesOf(jwtFor(undefined))).toEqual([401, 401]);
+    expect(await statusesOf(jwtFor(['team-a']))).toEqual([200, 401]);
+    expect(await statusesOf(jwtFor(['team-*']))).toEqual([200, 401]);
+    expect(await statusesOf(jwtFor(['*']))).toEqual([200, 200]);
+    const iat = Date.now() / 1000 - 600;
+    expect(await statusesOf(jwtFor(['team-a'], { iat }))).toEqual([401, 401]);
   });
 
   test('a protected database cannot be deleted, even by the request that starts it', async () => {

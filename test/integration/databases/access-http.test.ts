@@ -227,6 +227,20 @@ describe('the grant databases', () => {
       expect((await query(token)).status).toBe(200);
   });
 
+  test('of a JWT does not open a database that is newer than the JWT', async () => {
+    const { createdAt } = await tenants.node.client.databases.create('newer');
+    const second = Math.floor(createdAt! / 1000);
+    const jwtOf = (iat: number | undefined, databases = ['newer']) =>
+      tenants.provider.issue({ iat, quorlite: { rights: ['write'], databases } });
+    const query = (token: string) => send(token, '/databases/newer/v1/query', ONE);
+    const earlier = jwtOf(second - 1);
+    expect(await query(earlier)).toMatchObject({ status: 403, code: 'FORBIDDEN' });
+    expect((await send(earlier, '/v1/databases')).databases).toEqual([]);
+    expect((await query(jwtOf(undefined))).status).toBe(401);
+    for (const token of [jwtOf(second), jwtOf(second - 1, ['new*']), jwtOf(undefined, ['new*'])])
+      expect((await query(token)).status).toBe(200);
+  });
+
   test('separates JWTs with the same subject', async () => {
     const [wide, narrow] = [tenants.jwt(['acme', 'globex']), tenants.jwt(['acme'])];
     const { id } = await send(wide, 'POST /databases/acme/v1/transactions');

@@ -17,12 +17,8 @@ test('after a move, a device loads its rows again, and then only changes', async
   const jwt = await provider.listen();
   const from = await realSite('the secret of the source', { jwt });
   const to = await realSite('the secret of the target', { jwt });
-  const token = provider.issue({
-    sub: 'ada',
-    scope: 'quorlite:sync',
-    quorlite: { rights: ['sync'], databases: ['shop'] },
-  });
   async function pull(url: string, cursor: PullCursor): Promise<PullResponse> {
+    const token = provider.issue({ quorlite: { rights: ['sync'], databases: ['shop'] } });
     const exchange = new PullExchange({ cursor, epochs: [], digests: [], waits: false });
     const response = await fetch(`${url}/databases/shop/v1/sync/pull`, {
       method: 'POST',

@@ -133,7 +133,9 @@ async function listen(url: string, token: string, origin?: string) {
 describe.skipIf(MISSING_WORKERD)(`shared data ${MISSING_WORKERD}`, { timeout: 240_000 }, () => {
   beforeAll(async () => {
     ensureBuilt();
-    variables = { QUORLITE_SECRET_API: SECRET, PROVIDER: JSON.stringify(await provider.listen()) };
+    const defaultGrant = { rights: ['sync'], databases: ['*'] };
+    const PROVIDER = JSON.stringify({ ...(await provider.listen()), defaultGrant });
+    variables = { QUORLITE_SECRET_API: SECRET, PROVIDER };
     const options = { entry: ENTRY, evicts: true, strict: false } as const;
     worker = await WorkerdProcess.create({ ...options, variables: () => variables });
     undo.push(() => worker.destroy());
@@ -323,11 +325,12 @@ describe.skipIf(MISSING_WORKERD)(`shared data ${MISSING_WORKERD}`, { timeout: 24
     await expect(listen(url, 'nonsense')).rejects.toThrow('401');
     await expect(listen(url, await other.login('ada'))).rejects.toThrow('401');
     await expect(listen(url, SECRET)).rejects.toThrow('403');
-    await expect(listen(url, provider.issue())).rejects.toThrow('403');
+    const reader = tokenOf('ada', { quorlite: { rights: ['read'], databases: ['sockets'] } });
+    await expect(listen(url, reader)).rejects.toThrow('403');
     await expect(listen(url, tokenOf('ada'), 'https://other.example')).rejects.toThrow('403');
     await expect(listen(`${url}/databases/none`, tokenOf('ada'))).rejects.toThrow('404');
     const elsewhere = tokenOf('ada', { quorlite: { rights: ['sync'], databases: ['team'] } });
-    await expect(listen(url, elsewhere)).rejects.toThrow(/40[34]/);
+    await expect(listen(url, elsewhere)).rejects.toThrow('401');
     const open = () => listen(url, tokenOf('ada'));
     const [first, second] = await Promise.all(Array.from({ length: 16 }, open));
     await expect(open()).rejects.toThrow('429');

@@ -15,6 +15,7 @@ import {
   surplusRight,
 } from '../../../wire/access/grant.ts';
 import type { Holder } from '../contract.ts';
+import { issueTimeOf } from './issue-time.ts';
 
 /** UTF-8 would give malformed subjects the same bytes, and SQL functions stop at a NUL. */
 export function isUserSubject(sub: string): boolean {
@@ -47,7 +48,10 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
     given === undefined ? { rights: rights.filter((right) => right !== 'sync') } : grant;
   const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, hashed])));
   const id = `jwt:${bytesToHex(hash.subarray(0, 16))}`;
-  return { kind: 'jwt', name: sub, id, grant, expiresAt: Math.floor(Number(exp) * 1000) };
+  const expiresAt = Math.floor(Number(exp) * 1000);
+  // The names in `jwt.defaultGrant` are the operator's, who means their current databases.
+  const issuedAt = given === config.defaultGrant ? undefined : issueTimeOf(claims['iat'], grant);
+  return { kind: 'jwt', name: sub, id, grant, issuedAt, expiresAt };
 }
 
 /** A user can often request any scope, so only the operator's mapping grants more than `sync`. */

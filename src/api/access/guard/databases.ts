@@ -19,6 +19,7 @@ import {
 import { writeOperation } from '../../../wire/operation.ts';
 import type { BoundValue } from '../../../wire/value.ts';
 import type { Holder } from '../contract.ts';
+import { predates } from '../credentials/issue-time.ts';
 import { callsIn } from './rights.ts';
 
 export class DatabaseAccess {
@@ -45,11 +46,18 @@ export class DatabaseAccess {
     return record !== undefined && this.#opensRecord(record);
   }
 
+  /** Whether the database is newer than the caller's JWT. */
+  isTooNew(id: DatabaseId): boolean {
+    if (this.#holder.issuedAt === undefined) return false;
+    return predates(this.#holder, this.#main.databases.recordOf(id)?.createdAt ?? null);
+  }
+
   #opensRecord({ name, id }: Pick<DatabaseInfo, 'name' | 'id'>): boolean {
     const { kind, grant, databaseIds = [] } = this.#holder;
     if (name === DRAFT || !coversDatabase(grant, name)) return false;
-    if (kind !== 'token' || id === MAIN_ID) return true;
-    return databaseIds.includes(id) || coversByPrefix(grant, name);
+    if (id === MAIN_ID) return true;
+    const isNamed = kind === 'token' ? databaseIds.includes(id) : !this.isTooNew(id);
+    return isNamed || coversByPrefix(grant, name);
   }
 
   /** Throws `FORBIDDEN` for `main`, and `NOT_FOUND` for another database. */

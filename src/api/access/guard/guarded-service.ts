@@ -21,6 +21,7 @@ import {
   noSuchDatabase,
 } from '../../../wire/databases.ts';
 import type { Caller, Holder, Lifetime } from '../contract.ts';
+import { issuedBefore } from '../credentials/issue-time.ts';
 import { payerOf } from '../pools.ts';
 import type { AuditAction, AuditLevel } from './audit.ts';
 import { Guard, type GuardContext } from './guard.ts';
@@ -205,17 +206,19 @@ function guardedService(guard: Guard): EveryCall {
 function guardedFind(guard: Guard): NodeService['findDatabase'] {
   const { service } = guard.context;
   return (name, wait, done) => {
-    function refuse(): void {
+    function refuse(error: QuorliteError = noSuchDatabase(name)): void {
       const reason = new QuorliteError('FORBIDDEN', 'this token cannot open the database');
       guard.audit(null, { op: 'open' }, reason, name);
-      done(noSuchDatabase(name), null);
+      done(error, null);
     }
     if (!isDatabaseName(name)) done(invalidDatabaseName(), null);
     else if (name !== MAIN && !coversDatabase(guard.grant, name)) refuse();
     else {
-      return service.findDatabase!(name, { ...wait, owner: guard.poolOwner }, (error, id) =>
-        id && !guard.databases.opens(id) ? refuse() : done(error, id),
-      );
+      return service.findDatabase!(name, { ...wait, owner: guard.poolOwner }, (error, id) => {
+        if (!id || guard.databases.opens(id)) done(error, id);
+        else if (guard.databases.isTooNew(id)) refuse(issuedBefore('FORBIDDEN'));
+        else refuse();
+      });
     }
     return () => {};
   };

@@ -37,7 +37,6 @@ export function serveUsers(
   sent: (subject: string, frame: Uint8Array) => void,
 ): void {
   const { platform } = runtime;
-  const grant = { rights: ['sync'], databases: [databaseName] };
   const gate = new NodeGate({
     service: explained(service, runtime),
     platform,
@@ -49,8 +48,9 @@ export function serveUsers(
       audience: 'simulator',
       claim: 'quorlite',
       rights: ['sync'],
+      defaultGrant: { rights: ['sync'], databases: [databaseName] },
       // WebCrypto is not deterministic, so a token has its subject in place of a signature.
-      verify: async (token) => ({ sub: token.split('.')[2]!, exp: EXPIRY, quorlite: grant }),
+      verify: async (token) => ({ sub: token.split('.')[2]!, exp: EXPIRY }),
     },
   });
 

@@ -125,10 +125,7 @@ test('pending actions follow a named database to another cluster', async () => {
     const { server, provider, optionsOf } = await startSharingServer();
     const db = connect(server.url, { token: SECRET });
     onTestFinished(() => db.close());
-    const token = provider.issue({
-      scope: '',
-      quorlite: { rights: ['sync'], databases: ['shop'] },
-    });
+    const token = () => provider.issue({ quorlite: { rights: ['sync'], databases: ['shop'] } });
     const observe = [`${server.url}/databases/shop`];
     return { db, url: server.url, options: { ...optionsOf('ada'), dataDir, token, observe } };
   }
