@@ -143,22 +143,28 @@ export class Login implements ObserverLogin {
   }
 
   /**
-   * No node can be reached. A storage from before release 0.8 records no login, so it gets this one, unless its outbox has
-   * another user. Throws `STORAGE_FAILED`.
+   * No node can be reached. A storage without a recorded login gets this one if it is empty, or if its outbox names this
+   * user. A stored token does not show its name, so it needs the option `user`. Throws `STORAGE_FAILED`.
    */
   adopt({ code }: QuorliteError, outboxUser: string | undefined): void {
     const token = this.#token;
     const own = this.#userOf(token);
     if (this.#isAccepted || this.#store.login || own === undefined || REFUSALS.includes(code))
       return;
-    const subject = token === null ? this.#options.user : token && subjectOf(token);
-    const kinds = token === null ? (['jwt', 'token'] as const) : (['jwt'] as const);
-    if (subject && outboxUser && !kinds.some((kind) => outboxUser === userId(kind, subject)))
-      return;
+    const isEmpty = this.#store.index === 0 && outboxUser === undefined;
+    if (!isEmpty && !this.#isUser(outboxUser)) return;
     // After a rollback, release 0.7 can give the outbox to another user and leave this record in place.
     const user = outboxUser;
     this.#store.setLogin({ urls: this.#urls, holder: this.#digest(own), user, secrets: [] });
     this.#isAccepted = true;
+  }
+
+  /** `id` is a result of `userId`. */
+  #isUser(id: string | undefined): boolean {
+    const subject = this.#token && subjectOf(this.#token);
+    if (subject) return id === userId('jwt', subject);
+    const { user } = this.#options;
+    return user !== undefined && (id === userId('jwt', user) || id === userId('token', user));
   }
 
   close(): void {

@@ -5,9 +5,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { startNode } from '../../../src/exports/index.ts';
+import { Login } from '../../../src/observer/login.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { startBuiltCluster } from '../../support/built-cluster.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -202,6 +203,9 @@ describe.each(ciOrCampaign(IN_CI, RELEASES))('data stored by %s', (release) => {
     const todos = { 'SELECT * FROM todos ORDER BY id': rows! };
     const [client, urls] = await startOn(join(folder, 'killed'));
     let isSignedIn = false;
+    // The API secret names no user, so the device would show nothing until it has connected and uploaded its writes.
+    const unhidden = vi.spyOn(Login.prototype, 'mayRead', 'get').mockReturnValue(true);
+    onTestFinished(() => unhidden.mockRestore());
     const device = await startNode({
       observe: urls,
       offline: true,
@@ -224,6 +228,7 @@ describe.each(ciOrCampaign(IN_CI, RELEASES))('data stored by %s', (release) => {
       );
     await expectRows(device.client, todos);
     expect(statementsOf(await sync.pending())).toEqual(pending);
+    unhidden.mockRestore();
     isSignedIn = true;
     await expect.poll(() => sync.status()).toMatchObject({ pending: 0, held: null });
     expect(statementsOf(await sync.rejected())).toEqual(rejected);
