@@ -2,11 +2,12 @@
 import { QuorliteError } from '../util/error.ts';
 import { isLocalName } from './address.ts';
 import { configError } from './config-error.ts';
+import { environmentName } from './key-syntax.ts';
 import type { ConfigKey } from './keys.ts';
 import type { NodeConfig } from './node-config.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
 
-/** Every entry point honours each of these, refuses it, or warns that it does not apply. */
+/** Every entry point honours each of these, or refuses it. Only one that has nothing for it to protect merely warns. */
 export const SECURITY_KEYS: readonly ConfigKey[] = [
   'listenRaft',
   'secretRaft',
@@ -28,6 +29,21 @@ const SET_SECRET_API =
 
 export function securityKeysIn(config: Omit<NodeConfig, 'storage'>): ConfigKey[] {
   return SECURITY_KEYS.filter((key) => (config as NodeConfig)[key] !== undefined);
+}
+
+/**
+ * For a process that makes no backups and has no audit log, on which its operator might rely. `settings` has the
+ * options, or the text of their variables. Throws `CONFIG_INVALID`.
+ */
+export function refuseBackupAndAudit(
+  process: string,
+  settings: { readonly backup?: unknown; readonly audit?: unknown },
+): void {
+  const key = (['backup', 'audit'] as const).find((one) => (settings[one] || 'off') !== 'off');
+  if (key === undefined) return;
+  throw new QuorliteError('CONFIG_INVALID', `${process} would ignore the setting ${key}`, {
+    hint: `set it on the cluster's nodes, and remove it from this process (${environmentName(key)})`,
+  });
 }
 
 /** Whether the configuration decides who checks callers: the node with `secretApi`, or the application. */

@@ -18,7 +18,7 @@ const blocks = fencedBlocks('docs/guides/deno.md');
 const lines = blocks
   .flatMap(({ code }) => code.split('\n'))
   .filter((line) => line.startsWith('deno run -R'))
-  .map((line) => line.split(' ').slice(2));
+  .map((line) => line.replaceAll("'", '').split(' ').slice(2));
 
 let folder = '';
 let cluster: ProcessCluster | null = null;

@@ -59,7 +59,10 @@ function write(name: string, code: string): void {
 
 /** Runs a command line that starts with `deno`. */
 function run(line: string): Terminal {
-  const argv = [...runtime.command.slice(0, -2), ...withPorts(line).split(' ').slice(1)];
+  const argv = [
+    ...runtime.command.slice(0, -2),
+    ...withPorts(line).replaceAll("'", '').split(' ').slice(1),
+  ];
   const child = spawn('python3', ['-c', IN_TERMINAL, ...argv], {
     cwd: folder,
     env: { ...process.env, NO_COLOR: '1' },
@@ -126,6 +129,24 @@ describe.skipIf(missing !== '')(`Deno in a terminal ${missing}`, { timeout: 90_0
     expect(output).toContain('{ visits: 1 }');
     // A thread that cannot start logs a warning.
     expect(output).not.toContain('thread');
+  });
+
+  test('a node that stores data does not start if Deno hides its variables', async () => {
+    write(
+      'app.ts',
+      `import { startNode } from 'quorlite';
+      await (await startNode({ storage: 'memory' })).shutdown();
+      console.log('started in memory');
+      await startNode({ dataDir: './data' });`,
+    );
+    for (const [line, output] of [
+      [app, /started in memory.*no node was started/s],
+      [serve, /no node was started/],
+    ] as const) {
+      const terminal = run(line.replace(/ -E=\S+/, ''));
+      expect(await terminal.exitCode).not.toBe(0);
+      expect(terminal.output).toMatch(output);
+    }
   });
 
   test('a limit on disk space that cannot be enforced is reported', async () => {

@@ -91,7 +91,7 @@ test.skipIf(RUNTIMES.some(({ missing }) => missing !== ''))(
   180_000,
 );
 
-const DENO_PERMISSIONS = '-R -W=./data -E=DATA_DIR -N=127.0.0.1';
+const DENO_PERMISSIONS = '-R -W=./data -E=DATA_DIR,QUORLITE_* -N=127.0.0.1';
 const COMMANDS = {
   node: { run: [], test: ['--test'] },
   bun: { run: [], test: ['test', '--isolate'] },

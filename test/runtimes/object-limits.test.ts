@@ -1,7 +1,8 @@
 /** Tests Durable Objects against the limits and failures of the hosted platform, as the strict profile imitates them. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
-import { get } from 'node:http';
+import { get, type IncomingMessage } from 'node:http';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, type TestContext, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
@@ -21,6 +22,11 @@ const timeout = 120_000;
 /** The scaled-down CPU limit. It allows a write 5,000 steps. */
 const CPU_MS = 2000;
 const LIMIT = { QUORLITE_CPU_MS: String(CPU_MS), QUORLITE_LOG: 'silent' };
+/** This machine's addresses beside loopback. */
+const OWN_ADDRESSES = Object.values(networkInterfaces())
+  .flatMap((list) => list ?? [])
+  .filter(({ family, internal }) => family === 'IPv4' && !internal)
+  .map(({ address }) => address);
 const SLOW = { slow: true };
 const REFUSED = { code: 'SQL_TIMEOUT', outcome: 'not-applied' };
 
@@ -104,6 +110,13 @@ describe.skipIf(MISSING_WORKERD !== '')(`the strict profile ${MISSING_WORKERD}`,
 
     // The peer endpoint stays closed to other host names.
     expect(await upgradeStatus(worker.url, '/nodes/1/raft', 'quorlite.example.com')).toBe(403);
+    // Without a secret, a loopback name does not admit a client with another address.
+    for (const localAddress of OWN_ADDRESSES.slice(0, 1)) {
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        get(`${worker.url}/v1/whoami`, { localAddress }, resolve).on('error', reject);
+      });
+      expect(response.resume().statusCode).toBe(403);
+    }
   });
 
   test.concurrent('writes are applied exactly once through resets, lost responses and overload', {

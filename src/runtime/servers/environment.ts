@@ -2,11 +2,12 @@
 import { refuseUndefinedKey } from '../../config/encryption.ts';
 import { environmentName } from '../../config/key-syntax.ts';
 import type { ConfigLayer } from '../../config/layers.ts';
-import { checkProtections } from '../../config/protections.ts';
+import { checkProtections, SECURITY_KEYS } from '../../config/protections.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { securityVariables } from '../../config/security-variables.ts';
 import { isEncrypted } from '../../storage/encryption/detect.ts';
 import { IDENTITY_FILE } from '../../storage/identity.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import { resolveNodeConfig } from './config.ts';
 import { ProcessLog } from './process-log.ts';
@@ -21,6 +22,7 @@ export function resolverFor(first: StartOptions): (options: StartOptions) => Res
   const resolve = readsVariables(first) ? resolveWithEnvironment : resolveNodeConfig;
   return (options) => {
     const resolved = resolve(options);
+    requireVisibleVariables(resolved);
     checkProtections(resolved);
     return resolved;
   };
@@ -58,11 +60,14 @@ function resolveWithEnvironment(options: StartOptions): ResolvedConfig {
   return { ...resolved, warnings };
 }
 
-/** The message for a node that cannot know whether it should have a key; otherwise null. */
-export function hiddenKeyNotice({ encryptionKey, storage }: StartOptions): string | null {
-  if (encryptionKey !== undefined || storage === 'memory' || isPermitted('env', KEY_VARIABLE))
-    return null;
-  return `data is not encrypted, and Deno hides ${KEY_VARIABLE}: if it is set, run with -E='QUORLITE_*'`;
+/** A node that stores data or has a port must not miss a security setting. Throws `CONFIG_INVALID`. */
+function requireVisibleVariables({ storage, listen }: ResolvedConfig): void {
+  if (storage === 'memory' && listen === null) return;
+  if (SECURITY_KEYS.every((key) => isPermitted('env', environmentName(key)))) return;
+  throw new QuorliteError(
+    'CONFIG_INVALID',
+    `Deno hides security settings such as ${KEY_VARIABLE}, so no node was started: run it with -E='QUORLITE_*'`,
+  );
 }
 
 function ifPermitted(name: string): string | undefined {

@@ -47,7 +47,6 @@ import { allClosed } from './closing.ts';
 import { withDirectoryPaths } from './directory-path.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
-import { hiddenKeyNotice } from './environment.ts';
 import { EventGuard } from './event-guard.ts';
 import { filesClosed, rawFolder } from './files.ts';
 import { LazyApi } from './lazy-api.ts';
@@ -93,8 +92,6 @@ export async function startUp(
   const timers = new TimerScope(guarded.timers);
   const platform = { ...guarded, timers };
   for (const warning of resolved.warnings) logger.warn(warning);
-  const notice = hiddenKeyNotice(config);
-  if (notice !== null) logger.info(notice);
   const monitor = openMonitor(resolved, platform);
   const driver = resolved.tls
     ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)

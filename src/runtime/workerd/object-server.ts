@@ -8,6 +8,7 @@ import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana-off
 import { type ApiRequest, BufferedResponse, toResponse } from '../../api/http-types.ts';
 import { HRANA, loaderOf } from '../../api/protocols.ts';
 import { isBuffered } from '../../api/responses.ts';
+import { isProtected } from '../../config/protections.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { SIGNAL_PATH, SIGNAL_PROTOCOL } from '../../features/devices/sharing/wire/signal.ts';
 import { DeviceSignals, type SocketContext } from '../../features/devices/workerd/signals.ts';
@@ -35,6 +36,7 @@ import type { PublicService } from '../public-service.ts';
 import { makePublic } from '../public-service.ts';
 import { createLifecycle, type Lifecycle } from '../shutdown.ts';
 import { RAFT_PATH } from '../websocket.ts';
+import { requireLocalClient } from './client-address.ts';
 import { MESSAGE_BYTES } from './config.ts';
 import { nodePath, STANDALONE } from './contract.ts';
 import { awaitLogSpace, trimEngines } from './isolate.ts';
@@ -178,6 +180,7 @@ class ObjectServer implements ObjectNode {
   }
 
   async fetch(given: Request): Promise<Response> {
+    if (!isProtected(this.#options.resolved)) requireLocalClient(given);
     const isSingle =
       given.method === 'POST' && given.headers.get('content-type') === SINGLE_CALL_MEDIA_TYPE;
     const request = isSingle ? given : this.#withNodePath(given);

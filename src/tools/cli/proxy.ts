@@ -6,7 +6,7 @@ import type { ConfigKey } from '../../config/keys.ts';
 import { flagLayer } from '../../config/layers.ts';
 import { resolveLimits } from '../../config/limits.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { SECURITY_KEYS } from '../../config/protections.ts';
+import { refuseBackupAndAudit, SECURITY_KEYS } from '../../config/protections.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import { readSecret } from '../../runtime/servers/config.ts';
@@ -148,11 +148,16 @@ async function run(invocation: Invocation): Promise<number> {
 }
 
 /** Warns of the security settings of a node that do not protect a proxy. */
+/** Throws `CONFIG_INVALID` for a setting that must not be ignored. */
 export function proxyWarnings(
   env: Invocation['env'],
   tls?: Target['tls'],
   listenTls?: string,
 ): string[] {
+  refuseBackupAndAudit('quorlite proxy', {
+    backup: env['QUORLITE_BACKUP'],
+    audit: env['QUORLITE_AUDIT'],
+  });
   const used: ConfigKey[] = ['encryptionKey', 'previousEncryptionKeys', 'secretApi', 'tls'];
   if (tls?.auto) used.push('secretRaft');
   const unused = SECURITY_KEYS.filter((key) => !used.includes(key)).map(environmentName);

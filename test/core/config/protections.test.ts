@@ -102,11 +102,11 @@ const DECISIONS = `
   previousEncryptionKeys uses  uses    uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
   tls                    uses  warns   warns uses    uses      uses     uses   uses      refuses refuses   refuses   refuses
   jwt                    uses  refuses warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses
-  audit                  uses  warns   warns uses    uses      uses     warns  warns     uses    uses      uses      warns
-  auditValues            uses  warns   warns uses    uses      uses     uses   warns     uses    uses      uses      warns
+  audit                  uses  warns   refuses uses  uses      uses     warns  refuses   uses    uses      uses      warns
+  auditValues            uses  warns   refuses uses  uses      uses     uses   refuses   uses    uses      uses      warns
   origins                uses  warns   warns uses    uses      uses     uses   warns     uses    uses      uses      warns
   console                uses  warns   warns uses    uses      uses     uses   warns     uses    uses      uses      uses
-  backup                 uses  warns   warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses`;
+  backup                 uses  warns   refuses uses  uses      refuses  uses   refuses   refuses refuses   refuses   refuses`;
 
 /** Leaving one of these out opens no data to anyone. Without `listen`, a node accepts only local connections. */
 const OTHER_KEYS =

@@ -2,7 +2,7 @@
 
 import { environmentLayer, mergeLayers } from '../../../../config/layers.ts';
 import type { NodeConfig } from '../../../../config/node-config.ts';
-import { securityKeysIn } from '../../../../config/protections.ts';
+import { refuseBackupAndAudit, securityKeysIn } from '../../../../config/protections.ts';
 import type { TlsConfig } from '../../../../config/tls-config.ts';
 import { tomlLayer } from '../../../../config/toml-layer.ts';
 import { resolveNodeConfig } from '../../../../runtime/servers/config.ts';
@@ -26,7 +26,10 @@ export function readConfig(env: Environment): NodeConfig {
   const layers = [environmentLayer(env)];
   if (file) layers.push(tomlLayer(readTextFile(file, 'CONFIG_INVALID'), file));
   const { config, origins } = mergeLayers(layers);
-  if (env['QUORLITE_URL']) return config;
+  if (env['QUORLITE_URL']) {
+    refuseBackupAndAudit('a driver with QUORLITE_URL', config);
+    return config;
+  }
   if (config.observe !== undefined) {
     throw new QuorliteError('CONFIG_INVALID', 'a drop-in driver does not support observe', {
       hint: 'set QUORLITE_URL instead, which runs an observer of each open database',
