@@ -104,8 +104,12 @@ export class ClusterClient implements Target {
     });
   }
 
+  async value(sql: string, ...params: SqlValue[]): Promise<SqlValue> {
+    return (await this.rows(sql, ...params))[0]![0]!;
+  }
+
   async number(sql: string, ...params: SqlValue[]): Promise<number> {
-    return Number((await this.rows(sql, ...params))[0]![0]);
+    return Number(await this.value(sql, ...params));
   }
 
   settings(patch?: { readonly [name: string]: number }): Promise<{ [name: string]: number }> {

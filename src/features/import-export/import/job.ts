@@ -23,6 +23,7 @@ import {
   countStaged,
   refersToDeferred,
 } from './load/checks.ts';
+import { checkGeneratedValues } from './load/generated-values.ts';
 import { probe } from './load/probe-schema.ts';
 import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
@@ -164,11 +165,12 @@ export class Job {
   }
 
   async check(): Promise<void> {
-    const { cluster, options } = this.#parts;
+    const { cluster, reading, options } = this.#parts;
     const plan = this.#plan;
     this.#reportProgress('checking');
     this.#staged = await countStaged(cluster, plan, this.#begin.isFromFile === true);
     await checkIndexedRowids(cluster, plan, this.#staged);
+    if (this.#begin.isFromFile) await checkGeneratedValues(cluster, plan, reading);
     if (options.allowDangling) return;
     this.#checksKeysLater = plan.followsKeysPragma || (await refersToDeferred(cluster, plan));
     if (!this.#checksKeysLater) await checkForeignKeys(cluster, plan);

@@ -1,6 +1,7 @@
 /** Opens an input by format, identifies it for resuming, and detects changes between passes. */
 
 import type { ImportFile, ImportFormat, ImportOptions } from '../../../client/import-contract.ts';
+import { foldCase } from '../../../sql/names.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { badRequest, QuorliteError } from '../../../util/error.ts';
 import { blocksOf, type Part } from './blocks.ts';
@@ -13,6 +14,7 @@ import { FORMAT_NAMES } from './option-specs.ts';
 import { misplacedOption } from './options.ts';
 import { piecesOf, type Source, type SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
+import { checkAddedDefaults } from './sqlite/added-defaults.ts';
 import { checkStructure } from './sqlite/check-structure.ts';
 import { Pages } from './sqlite/pages.ts';
 import { openSqlite } from './sqlite/source.ts';
@@ -83,11 +85,17 @@ async function openSource(
 ): Promise<Source<Part | SourceRows>> {
   const yieldIfDue = (): Promise<void> => cluster.yieldIfDue();
   switch (options.format) {
-    case 'sqlite':
+    case 'sqlite': {
+      const pages = await Pages.open(file, wal);
       // An import of rows reads only the tables, so it can salvage a file. A whole file that replaces data must be sound.
       if (options.existing === 'replace' && !options.only && !options.skip)
-        await checkStructure(await Pages.open(file, wal));
+        await checkStructure(pages);
+      const [only, skip] = [options.only?.map(foldCase), options.skip?.map(foldCase)];
+      const isImported = (table: string): boolean =>
+        only?.includes(table) !== false && !skip?.includes(table);
+      await checkAddedDefaults(pages, (sql) => cluster.value(sql), isImported);
       return openSqlite(file, wal, options.skip);
+    }
     case 'sql':
       return openSql(file, yieldIfDue);
     case 'csv':

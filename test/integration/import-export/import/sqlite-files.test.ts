@@ -203,6 +203,46 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(await names(db)).toEqual(['good']);
   });
 
+  test('is refused if a stored generated column would get other values', async () => {
+    const { db } = await nodeWith();
+    for (const ending of ['', 'WITHOUT ROWID']) {
+      // The rows are those of a program that has replaced lower().
+      const file = bytesWith(
+        `.dbconfig defensive off\nCREATE TABLE t (name PRIMARY KEY, folded COLLATE NOCASE AS (upper(name)) STORED) ${ending};
+        INSERT INTO t VALUES ('1'), ('Ada');
+        PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, 'upper', 'lower');`,
+      );
+      expect(await refusal(db.import(file))).toContain('generated column folded of table t');
+      expect(await names(db)).toEqual([]);
+    }
+  });
+
+  test('is refused if its SQLite has read the default of an added column differently', async () => {
+    const { db } = await nodeWith();
+    const writtenBy = (version: number, sql: string): Uint8Array => {
+      const bytes = Buffer.from(
+        bytesWith(
+          `CREATE TABLE t (a, v AS (1), same TEXT DEFAULT 2.50); INSERT INTO t (a) VALUES (1); ${sql}`,
+        ),
+      );
+      bytes.writeUInt32BE(version, 96);
+      return bytes;
+    };
+    const added = 'ALTER TABLE t ADD version VARCHAR(9) NOT NULL DEFAULT 1.10;';
+    const harmless =
+      "ALTER TABLE t ADD b TEXT DEFAULT 1.5; ALTER TABLE t ADD c DEFAULT 1.10; ALTER TABLE t ADD d TEXT DEFAULT '1.10';";
+    for (const pages of [true, false]) {
+      const options = { pages, existing: 'replace' } as const;
+      expect(await refusal(db.import(writtenBy(3_054_000, added), options))).toContain(
+        'SET "version" = "version"',
+      );
+      await db.import(writtenBy(3_054_000, `${added} UPDATE t SET version = '1.10';`), options);
+      expect(await db.queryValue('SELECT version FROM t')).toBe('1.10');
+      await db.import(writtenBy(3_055_000, added), options);
+      await db.import(writtenBy(3_054_000, harmless), options);
+    }
+  });
+
   test('cannot run anything but definitions from its schema', async () => {
     const { db } = await nodeWith('CREATE TABLE mine (a)');
     for (const sql of ['DELETE FROM mine', 'CREATE TABLE t AS SELECT * FROM mine']) {

@@ -5,6 +5,7 @@ import type { Client } from '../../../../client/contract.ts';
 import type { ImportFile, ImportOptions } from '../../../../client/import-contract.ts';
 import { tokensOf } from '../../../../sql/tokenizer.ts';
 import { QuorliteError } from '../../../../util/error.ts';
+import { checkAddedDefaults } from '../../../import-export/import/sqlite/added-defaults.ts';
 import { checkStructure } from '../../../import-export/import/sqlite/check-structure.ts';
 import { obstacleOf } from '../../../import-export/import/sqlite/copy-pages.ts';
 import { markImported } from '../../../import-export/import/sqlite/file-marks.ts';
@@ -45,8 +46,11 @@ export async function copyPages(
   const pages = await Pages.open(file, options.wal);
   const obstacle = await obstacleOf(pages);
   if (obstacle !== null && obstacle !== 'page size') return false;
-  // The import checks only the converted copy, in which damage would no longer show.
-  if (obstacle !== null) await checkStructure(pages);
+  if (obstacle !== null) {
+    // The import checks only the converted copy, which shows neither damage nor the file's version of SQLite.
+    await checkStructure(pages);
+    await checkAddedDefaults(pages, (sql) => database.queryValue(sql));
+  }
   const copy = obstacle === null ? null : await withClusterPageSize(pages);
   try {
     // The import would only mark the converted copy.

@@ -12,6 +12,9 @@ const STORED = 3;
 export interface TableLayout {
   /** The column of each stored value, with any rowid first. Null if it is not inserted. */
   readonly slots: readonly (string | null)[];
+  /** Like `slots`, but with generated columns. The first `keyWidth` identify the row. */
+  readonly stored: readonly (string | null)[];
+  readonly keyWidth: number;
   /** The columns of an INSERT without a column list. */
   readonly columns: readonly string[];
   readonly primaryKey: readonly string[];
@@ -24,7 +27,7 @@ export async function layoutOf(cluster: ClusterClient, table: string): Promise<T
       table,
     ),
     // A WITHOUT ROWID table is its own index.
-    cluster.rows<[string]>('SELECT name FROM pragma_index_xinfo(?)', table),
+    cluster.rows<[string, number]>('SELECT name, key FROM pragma_index_xinfo(?)', table),
     cluster.number("SELECT count(*) FROM pragma_index_list(?) WHERE origin = 'pk'", table),
   ]);
   const columns = all
@@ -39,10 +42,11 @@ export async function layoutOf(cluster: ClusterClient, table: string): Promise<T
     (keyIndexes === 0 ? primaryKey[0] : undefined) ?? rowidName(all.map(([name]) => name)) ?? null;
   const stored =
     indexed.length > 0
-      ? indexed.flat()
+      ? indexed.map(([name]) => name)
       : [rowid, ...all.filter(([, hidden]) => hidden !== VIRTUAL).map(([name]) => name)];
   const slots = stored.map((name, at) =>
     at === 0 || (columns.includes(name!) && stored.indexOf(name) === at) ? name : null,
   );
-  return { slots, columns, primaryKey };
+  const keyWidth = indexed.filter(([, isKey]) => isKey).length || 1;
+  return { slots, stored, keyWidth, columns, primaryKey };
 }

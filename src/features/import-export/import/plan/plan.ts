@@ -169,7 +169,7 @@ export class Plan {
     if (timeZoneLine !== null) places.push(`line ${timeZoneLine}`);
     if (places.length === 0) return;
     this.notes.push(
-      `the cluster's time zone is UTC, and writes of an embedded node in another zone fail on the modifiers 'localtime' and 'utc' in ${places.join(', ')}; use a fixed offset such as '+9 hours', or convert times in the application`,
+      `the cluster's time zone is UTC, and writes of a client in another zone fail on the modifiers 'localtime' and 'utc' in ${places.join(', ')}; use a fixed offset such as '+9 hours', or convert times in the application`,
     );
   }
 

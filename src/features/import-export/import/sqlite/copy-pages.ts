@@ -18,6 +18,7 @@ import { ROW_OPTIONS } from '../option-specs.ts';
 import { doesNotFit } from '../plan/required-settings.ts';
 import { yieldingFile } from '../source.ts';
 import { hasUnbuiltIndexes } from '../vector-indexes.ts';
+import { checkAddedDefaults } from './added-defaults.ts';
 import { checkStructure, freePagesOf } from './check-structure.ts';
 import { markImported } from './file-marks.ts';
 import { damaged, Pages } from './pages.ts';
@@ -57,6 +58,7 @@ export async function copyPages(
   await checkStructure(
     await Pages.open(yieldingFile(cluster, file), wal && yieldingFile(cluster, wal)),
   );
+  await checkAddedDefaults(pages, (sql) => cluster.value(sql));
   const free = await freePagesOf(pages);
   const { signal, timeoutMs = TIMEOUT_MS } = options;
   const limits = { signal, timeoutMs, waitForLongWrites: true };

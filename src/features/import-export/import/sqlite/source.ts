@@ -140,6 +140,15 @@ export function isSoundRecord({ bytes, start, end }: Cell): boolean {
   return at === end && types.at === body;
 }
 
+/** The number of values in a record. */
+export function widthOf({ bytes, start, end }: Cell): number {
+  const types = new Varints(bytes, start);
+  const body = Math.min(end, start + types.size());
+  let width = 0;
+  for (; types.at < body; width++) types.size();
+  return width;
+}
+
 function sizeOfType(type: number): number {
   return type < TYPE.blob ? SIZES[type]! : Math.floor((type - TYPE.blob) / 2);
 }
