@@ -386,6 +386,18 @@ describe('what the fence cannot reach', () => {
     ['BEGIN UPDATE every SET done = new.done', 'every'],
     ["WHEN new.done BEGIN SELECT RAISE(ABORT, 'done') FROM news WHERE old.done", ''],
     ['BEGIN UPDATE items SET done = done + 1 WHERE items.id = new.id', ''],
+    ['BEGIN UPDATE items SET done = 1 WHERE new.id = id AND NOT done', ''],
+    ['BEGIN UPDATE items SET done = 1 WHERE text = new.text AND list = old.list', ''],
+    ['BEGIN DELETE FROM items WHERE id = new.text', ''],
+    ['BEGIN DELETE FROM items WHERE text = new.text', 'items'],
+    ['BEGIN DELETE FROM items WHERE id = new.text AND done', 'items'],
+    ['BEGIN DELETE FROM items WHERE list = new.text', 'items'],
+    ['BEGIN DELETE FROM items WHERE list = new.list AND done OR text = new.text', 'items'],
+    ['BEGIN DELETE FROM blocks WHERE user = new.list', 'blocks'],
+    [
+      "BEGIN INSERT INTO items (id, list) VALUES (new.text, new.list) ON CONFLICT DO UPDATE SET done = 1 WHERE text = 'x'",
+      'items',
+    ],
   ])('a trigger with %s must name in reads: %s', (body, table) => {
     expectNeeds('reads', table, TICK, {}, `CREATE TRIGGER t AFTER UPDATE ON items ${body}; END`);
   });

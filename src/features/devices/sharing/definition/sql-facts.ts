@@ -120,13 +120,13 @@ export function generatedColumns(sql: string): Map<string, string[]> {
   return columns;
 }
 
-/** The case-folded table of an `AFTER` trigger. Other triggers have none. */
-export function tableOfAfterTrigger(trigger: string): string | undefined {
+/** The case-folded table or view of a trigger, and whether it is an `AFTER` trigger. */
+export function headOfTrigger(trigger: string): { table: string; isAfter: boolean } {
   const [tokens = []] = statementsOf(trigger);
   const event = tokens.findIndex(({ word }) => /^(INSERT|UPDATE|DELETE)$/.test(word));
-  if (tokens[event - 1]?.word !== 'AFTER') return undefined;
   const on = tokens.findIndex(({ word }) => word === 'ON');
-  return tokens[tokens[on + 2]?.word === '.' ? on + 3 : on + 1]?.name;
+  const table = tokens[tokens[on + 2]?.word === '.' ? on + 3 : on + 1]?.name ?? '';
+  return { table, isAfter: tokens[event - 1]?.word === 'AFTER' };
 }
 
 /** Whether a trigger computes the text of a `RAISE` for an existing row that the fence has not yet seen. */

@@ -16,14 +16,15 @@ import { fencedSql, rowidColumns, withTableAs } from './fenced-sql.ts';
 import { BEFORE_ALL_COLUMNS } from './online.ts';
 import { attempt, type Querying, type Schema } from './schema.ts';
 import {
+  headOfTrigger,
   mayNameTable,
   type NamedToken,
   statementsOf,
   statementsOfTrigger,
-  tableOfAfterTrigger,
   targetOf,
 } from './sql-facts.ts';
 import { noTable, type Report } from './tables.ts';
+import { type FencedTable, fencedTable, testsOtherRows } from './trigger-conditions.ts';
 
 /** Tables and table functions that have data of all groups, but no entry in the schema. */
 const BUILT_IN = /^(sqlite_|pragma_|dbstat$|vector_top_k$)/;
@@ -71,11 +72,11 @@ function* checkStatement(place: string, sql: string, subject: Subject): Querying
 }
 
 function* checkTrigger(place: string, sql: string, subject: Subject): Querying<void> {
-  const checked = tableOfAfterTrigger(sql);
+  const head = headOfTrigger(sql);
   for (const tokens of statementsOfTrigger(sql)) {
-    const isSafe =
-      checked !== undefined && (onlyAdds(tokens) || followsRow(tokens, checked, subject));
+    const isSafe = head.isAfter && (onlyAdds(tokens) || followsRow(tokens, head.table, subject));
     if (!isSafe) checkVirtualTarget(place, tokens, subject);
+    checkCondition(place, tokens, head, subject);
     const [standalone = []] = statementsOf(outsideTrigger(tokens));
     for (const table of yield* unnamedReads(standalone, subject))
       subject.report(
@@ -84,6 +85,39 @@ function* checkTrigger(place: string, sql: string, subject: Subject): Querying<v
         table,
       );
   }
+}
+
+function checkCondition(
+  place: string,
+  tokens: Tokens,
+  head: ReturnType<typeof headOfTrigger>,
+  subject: Subject,
+): void {
+  const target = targetOf(tokens);
+  const changed = target && fencedIn(target.table, subject);
+  if (target === undefined || changed === undefined) return;
+  const name = spelled(target.table, subject.schema);
+  if (subject.action.reads?.includes(name)) return;
+  const table = fencedIn(head.table, subject);
+  const row = table && { table, checked: head.isAfter ? ['old', 'new'] : ['old'] };
+  if (!testsOtherRows(tokens, target, changed, row)) return;
+  const problem = `${place} searches all rows of ${name}, because its WHERE neither compares ${changed.owner} with the owner of the trigger's row, nor consists of a primary key`;
+  subject.report(problem, 'reads', name);
+}
+
+/** Undefined unless the fence checks the action's changes of this table. */
+function fencedIn(
+  folded: string,
+  { action, definition, schema }: Subject,
+): FencedTable | undefined {
+  const name = spelled(folded, schema);
+  if (action.unfenced?.includes(name)) return undefined;
+  const key = [...(schema.columns.get(name) ?? [])].filter(([, column]) => column.key > 0);
+  return fencedTable(
+    name,
+    definition.tables[name] ?? {},
+    key.map(([column]) => column),
+  );
 }
 
 /** The tables that a statement reads, except those that the definition lets it read whole. */
