@@ -302,6 +302,7 @@ function ofPart(one: Statement, position: number): Statement {
 
 function checkGuard(guard: Guard | undefined): void {
   if (guard === undefined) return;
+  checkOptions('guard', guard, ['index', 'tables', 'history']);
   if (isWhole(guard?.index) && areStrings(guard.tables) && areStrings([guard.history ?? '']))
     return;
   throw badRequest('guard must be { index, tables }, with an optional string history');
@@ -313,8 +314,10 @@ export function checkMigrations(migrations: readonly Migration[] | string): read
     throw new QuorliteError('NOT_SUPPORTED', 'migrate cannot read a directory here: pass an array');
   }
   const isOne = (one: Migration): boolean => isWhole(one?.id) && areStrings([one.name, one.sql]);
-  if (Array.isArray(migrations) && migrations.every(isOne)) return migrations;
-  throw badRequest('migrate expects [{ id, name, sql }]');
+  if (!Array.isArray(migrations) || !migrations.every(isOne))
+    throw badRequest('migrate expects [{ id, name, sql }]');
+  for (const one of migrations) checkOptions('a migration', one, ['id', 'name', 'sql']);
+  return migrations;
 }
 
 /** A string would be encoded as a number. */

@@ -169,6 +169,7 @@ export function checkFiles(files: readonly MigrationFile[]): readonly MigrationF
   if (!Array.isArray(files) || !files.every(isFile)) {
     throw badRequest('migrate needs { migrationsFolder } or { migrations: [{ name, sql }] }');
   }
+  for (const file of files) checkOptions('a migration', file, ['name', 'sql']);
   if (new Set(files.map(({ name }) => name)).size === files.length) return files;
   throw badRequest('two migrations have the same name');
 }

@@ -385,6 +385,18 @@ test('the HTTP API refuses options in an unknown query parameter, or in the body
   expect(await node.client.counter('kept').get()).toBe(1);
 });
 
+test('a migration and a guard refuse an unknown field', async () => {
+  const { client } = node;
+  const file = { name: '0001_skipped.sql', sql: INSERT, skip: true };
+  const guard = { index: 0, tables: [], table: 't' };
+  for (const call of [
+    () => client.migrate([{ id: 9, ...file }]),
+    () => migrate(client, { migrations: [file] }),
+    () => client.txn([{ sql: INSERT }], { guard }),
+  ])
+    await expect(call()).rejects.toThrow('accepts only the options');
+});
+
 test("a buffered transaction's statements refuse options", async () => {
   for (const call of ['execute', 'query', 'queryOne', 'queryOptional']) {
     const running = node.client.transaction(async (tx) => {

@@ -89,9 +89,13 @@ const NATIVE: { readonly [name: string]: EntryPoint } = {
   },
 };
 
+function filesOf(migrations: readonly Migration[]) {
+  return { migrations: migrations.map(({ name, sql }) => ({ name, sql })) };
+}
+
 const ADAPTERS: { readonly [name: string]: EntryPoint } = {
-  D1: (node, migrations) => d1.migrate(node.client, { migrations }),
-  Prisma: (node, migrations) => prisma.migrate(node.client, { migrations }),
+  D1: (node, migrations) => d1.migrate(node.client, filesOf(migrations)),
+  Prisma: (node, migrations) => prisma.migrate(node.client, filesOf(migrations)),
   Drizzle: (node, migrations) =>
     drizzle.migrate(drizzle.drizzle(node.client), {
       journal: { entries: migrations.map(({ id, name }, idx) => ({ idx, when: id, tag: name })) },
