@@ -122,7 +122,7 @@ describe.each([
         .flat()
         .map((sql) => {
           const unfenced = sql.startsWith('INSERT INTO search ') ? ['search'] : [];
-          return [sql, { allow: ['owner'], reads: ['source'], unfenced, run: [sql] }];
+          return [sql, { allow: ['owner'], reads: ['source', 'drafts'], unfenced, run: [sql] }];
         }),
     );
     const machine = openLists({ tables: TABLES, actions }, SCHEMA, {}, level);
