@@ -91,7 +91,7 @@ describe.each(releasesFrom(3))('a device of %s', (release) => {
     'uploads each write once, with its keys (log compacted: %s)',
     async (isCompacted) => {
       const { token, tasks, startServer, startDevice } = await openPair(release, 'plain');
-      const offline = await startDevice({ token });
+      const offline = await startDevice({ token, user: 'phone' });
       expect(await offline.client.query(TASKS)).toEqual(tasks);
       expect(await offline.client.queryColumn(STEPS)).toEqual(RECORDED_STEPS);
       await offline.client.batch(`INSERT INTO steps VALUES ('upgraded');
@@ -190,7 +190,15 @@ describe.each(releasesFrom(6))('a device of %s', (release) => {
     const { idsToken, startServer, startDevice } = await openPair(release, 'ids');
     const login = { token: idsToken };
     const titles = 'SELECT title FROM tickets ORDER BY id';
-    const offline = await startDevice(login);
+    // Only `user` can show that a stored token is that of the outbox.
+    for (const other of [login, { token: 'any string' }, {}, { ...login, user: 'bob' }]) {
+      const hidden = await startDevice(other);
+      await expect(hidden.client.query(titles, [], { timeoutMs: 300 })).rejects.toMatchObject({
+        code: 'NOT_READY',
+      });
+      await hidden.shutdown();
+    }
+    const offline = await startDevice({ ...login, user: 'ann' });
     expect(await offline.client.queryColumn(titles)).toEqual(['mine']);
     await expect(offline.client.execute('DELETE FROM tickets WHERE id = 1')).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
