@@ -4,6 +4,8 @@
  */
 
 export const OWN_ZONE = 'own';
+/** Replaces a client's zone that this runtime does not know. A read that may convert a time then fails. */
+export const UNKNOWN_ZONE = '-0';
 
 /** The seconds by which this process is ahead of UTC at a Unix time. `getTimezoneOffset` may drop a part of a minute. */
 export function localOffset(seconds: number): number {

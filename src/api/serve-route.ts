@@ -7,6 +7,7 @@ import { tryDecodeURIComponent } from 'hono/utils/url';
 import { inDatabase } from '../node/in-database.ts';
 import type { MeteredEndpoint } from '../node/metrics/monitor.ts';
 import { Claim } from '../node/pools.ts';
+import { withTimeZone } from '../node/time-zone-service.ts';
 import type { TraceParent } from '../tracing/contract.ts';
 import { joinTrace } from '../tracing/trace-context.ts';
 import { AssertionError } from '../util/assert.ts';
@@ -20,6 +21,7 @@ import {
 } from '../wire/databases.ts';
 import { isObject, unknownField } from '../wire/json/shape.ts';
 import { eventSourceRetry, problemResponse } from '../wire/problem.ts';
+import { zoneIn } from '../wire/time-zone-parameter.ts';
 import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
 import { bearerToken } from './access/credentials/bearer.ts';
@@ -103,6 +105,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
         if (route.hrana1) caller!.needs(role!, name, database);
         const body = route.body && readBody(api, route, request, json);
         call.body = body instanceof Promise ? await body : body;
+        if (caller) call.api = inClientZone(call.api, request);
         reachedHandler = true;
         response = await route.handle(call);
       }
@@ -209,7 +212,15 @@ export function apiOf(
   database: DatabaseId = MAIN_ID,
 ): ApiContext {
   const bound = database === MAIN_ID ? caller.service : inDatabase(caller.service, database);
-  const service = endpoint.enter(bound, parent);
+  return withService(api, endpoint.enter(bound, parent));
+}
+
+function inClientZone(api: ApiContext, { headers }: ApiRequest): ApiContext {
+  const zone = zoneIn(headers.get('accept'));
+  return zone === undefined ? api : withService(api, withTimeZone(api.service, zone));
+}
+
+function withService(api: ApiContext, service: ApiContext['service']): ApiContext {
   let own = apis.get(service);
   if (own === undefined) apis.set(service, (own = { ...api, service }));
   return own;

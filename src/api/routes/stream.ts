@@ -8,6 +8,7 @@ import { hasRight } from '../../wire/access/grant.ts';
 import { PRIVATE_HEADERS } from '../../wire/private-headers.ts';
 import { SINGLE_CALL_MEDIA_TYPE, SIZE_HEADER } from '../../wire/stream/single-call.ts';
 import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream/stream.ts';
+import { zoneIn } from '../../wire/time-zone-parameter.ts';
 import type { Call } from '../context.ts';
 import { type ApiResponse, BufferedResponse } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
@@ -26,10 +27,11 @@ async function exchange(call: Call): Promise<ApiResponse> {
   }
   const maxBytes = api.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
   const message = await api.bodies.bytes(call, maxBytes);
+  const timeZone = zoneIn(request.headers.get('accept'));
   const body =
     type === STREAM_MEDIA_TYPE
-      ? api.stream.exchange(message, REMOTE, caller, database)
-      : await api.stream.serveSingle(message, REMOTE, caller, database);
+      ? api.stream.exchange(message, REMOTE, caller, database, timeZone)
+      : await api.stream.serveSingle(message, REMOTE, caller, database, timeZone);
   call.outcome = 'unknown';
   const common = {
     'content-type': type,

@@ -4,7 +4,6 @@
  * stays silent (`limits.ts`).
  */
 
-import { isTimeZone } from '../../../wasm/time-zone.ts';
 import { flowRuntime } from '../../flow/contract.ts';
 import { FlowMessage } from '../../flow/messages.ts';
 import type { PartialMessages } from '../../flow/partial-messages.ts';
@@ -52,6 +51,8 @@ const MESSAGE_BYTES = 512;
 
 export interface ConnectionContext extends RequestContext, HandshakeContext {
   readonly partials: PartialMessages;
+  /** That of an HTTP client. Others name theirs in the handshake. */
+  readonly timeZone?: string | undefined;
   leaderHint(): LeaderHint;
   authenticated(connection: StreamConnection): void;
   closed(connection: StreamConnection): void;
@@ -108,6 +109,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#admitted = admitted;
     if (admitted !== null) {
       this.#open(admitted);
+      this.#useTimeZone(context.timeZone);
       this.#deadline = 0;
       return;
     }
@@ -306,12 +308,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #accept({ caller = this.context.gate?.owner, signature }: Proved): void {
     if (this.#state !== 'handshake') return;
     const { platform, logger } = this.context;
-    const { timeZone } = this.#handshake;
-    if (timeZone !== undefined && !isTimeZone(timeZone)) throw unknownTimeZone();
     this.#disconnect = caller?.connect(this.context.database, caller.isSyncOnly ? 'sync' : 'read');
     this.#open(caller);
-    if (timeZone !== undefined)
-      this.context = { ...this.context, service: withTimeZone(this.context.service, timeZone) };
+    this.#useTimeZone(this.#handshake.timeZone);
     this.#link.limitIncoming?.(null);
     platform.timers.cancel(this.#deadline);
     logger.debug('client connected', { remote: this.remote, agent: this.#handshake.agent });
@@ -333,6 +332,11 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     const pools = this.context.gate?.pools;
     if (pools) this.claim = new SocketClaim(payerOf(caller, this.context.database), pools, this);
     this.#stopListening = caller.onEnd((error) => this.refuse(error));
+  }
+
+  #useTimeZone(timeZone: string | undefined): void {
+    if (timeZone === undefined) return;
+    this.context = { ...this.context, service: withTimeZone(this.context.service, timeZone) };
   }
 
   #grants(): Omit<StreamWelcome, 'signature'> {
@@ -527,12 +531,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#inbox.takeAll();
     this.claim?.close();
   }
-}
-
-function unknownTimeZone(): QuorliteError {
-  return new QuorliteError('NOT_SUPPORTED', "the node does not know this process's time zone", {
-    hint: 'run all processes on the same version of their runtime, or choose another zone with TZ',
-  });
 }
 
 function unknownFrame(type: number): QuorliteError {

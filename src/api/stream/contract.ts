@@ -39,6 +39,7 @@ export interface StreamServer {
     remote: string,
     caller: Caller,
     database?: string,
+    timeZone?: string,
   ): ReadableStream<Uint8Array>;
   /**
    * Serves a call that is one HTTP request (`wire/stream/single-call.ts`). Returns the response body, which is a stream only if it
@@ -49,6 +50,7 @@ export interface StreamServer {
     remote: string,
     caller: Caller,
     database?: string,
+    timeZone?: string,
   ): Promise<Uint8Array | ReadableStream<Uint8Array>>;
   stats(): StreamServerStats;
   /**

@@ -14,18 +14,19 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
   const { context, connections, add, refusal, startPolling, ...links } = createLinkServer(options);
   return {
     ...links,
-    exchange(message, remote, caller, database) {
+    exchange(message, remote, caller, database, timeZone) {
       const link = new HttpLink(platform.timers);
-      const connection = new StreamConnection({ ...context, database }, link, remote, caller);
+      const own = { ...context, database, timeZone };
+      const connection = new StreamConnection(own, link, remote, caller);
       link.listen(connection);
       startPolling();
       add(connection);
       connection.messageOnce(message);
       return link.openBody();
     },
-    async serveSingle(message, remote, caller, database) {
+    async serveSingle(message, remote, caller, database, timeZone) {
       const call = decodeSingleCall(message, caller);
-      const own = { ...context, caller, database };
+      const own = { ...context, caller, database, timeZone };
       const admission = await admitSingleCall(own, call);
       if (admission.verdict !== 'admitted') return admissionFrame(admission);
       // After an error frame for the whole connection, the client could not tell whether the call had started.

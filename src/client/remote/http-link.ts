@@ -23,6 +23,7 @@ import {
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { FLAG_CALL } from '../../wire/stream/requests.ts';
 import { STREAM_MEDIA_TYPE } from '../../wire/stream/stream.ts';
+import { zoneParameter } from '../../wire/time-zone-parameter.ts';
 import { callFetch, LocalError } from '../local-error.ts';
 import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import { LOCAL_RTT_MS } from './limits.ts';
@@ -32,6 +33,7 @@ export interface HttpLinkOptions {
   readonly fetch: typeof fetch;
   readonly timers: Timers;
   readonly token: string | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 /**
@@ -231,8 +233,9 @@ class HttpLink implements ClientLink {
   }
 
   async #exchange(post: Post, body: Uint8Array): Promise<void> {
-    const { fetch, token } = this.#options;
+    const { fetch, token, timeZone } = this.#options;
     const headers: Record<string, string> = { 'content-type': STREAM_MEDIA_TYPE };
+    if (timeZone !== undefined) headers['accept'] = `*/*${zoneParameter(timeZone)}`;
     try {
       if (token !== undefined) headers['authorization'] = bearerHeader(token);
     } catch (error) {

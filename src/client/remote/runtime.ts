@@ -56,7 +56,7 @@ export interface ClientRuntime extends ClientClock {
   dial(url: string, events: ClientLinkEvents, token?: string): ClientLink;
   /** Pending timers keep no process alive, so the timer for deadlines may stay set between calls. */
   readonly keepsTimers?: boolean | undefined;
-  /** The time zone of `'localtime'`, for a process that shares the node's data directory. Default: UTC. */
+  /** The time zone of `'localtime'`. Default: UTC. */
   readonly timeZone?: string | undefined;
   /** Rewords the error of a call that has timed out while its node was silent or unreachable. */
   readonly explainSilence?: ((error: QuorliteError) => QuorliteError) | undefined;

@@ -3,9 +3,11 @@
  * have been applied.
  */
 
+import { portableTimeZone } from '../../../wasm/time-zone.ts';
 import { type Outcome, QuorliteError } from '../../util/error.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
 import { callParameter } from '../../wire/pending-call.ts';
+import { zoneParameter } from '../../wire/time-zone-parameter.ts';
 import { clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { responseText } from '../response-text.ts';
@@ -70,6 +72,7 @@ export class HttpExchange {
   history = '';
   closed = false;
   readonly #fetch: typeof fetch | undefined;
+  readonly #zone = zoneParameter(portableTimeZone());
   readonly #clock: ClientClock;
   readonly #nodes: HttpNodes;
   #latestTokens: string | TokenSource | undefined;
@@ -161,7 +164,7 @@ export class HttpExchange {
     const bytes = sent?.length ?? 0;
     // With other nodes to try, this one may hand the call back.
     const failover = nodes.urls.length > 1 ? '; failover=1' : '';
-    const accept = JSON_TYPE + failover + callParameter(randomFraction(clock.entropy));
+    const accept = JSON_TYPE + failover + this.#zone + callParameter(randomFraction(clock.entropy));
     const headers: Record<string, string> = { 'content-type': JSON_TYPE, accept };
     if (attempt.token !== undefined) headers['authorization'] = bearerHeader(attempt.token);
     if (key) headers['idempotency-key'] = key.forAttempt(bytes, limits.timeoutMs);

@@ -22,16 +22,16 @@ const FALLBACK_DELAY_MS = 1_500;
 const REFUSED_MS = 60_000;
 
 export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'] {
-  const { webSocket, timers, monotonicMs, fetch } = options;
+  const { webSocket, timers, monotonicMs, fetch, timeZone } = options;
   if (webSocket === undefined)
-    return (url, events, token) => dialHttp(url, { fetch, timers, token }, events);
+    return (url, events, token) => dialHttp(url, { fetch, timers, token, timeZone }, events);
   /** For each address, the time until which WebSockets are not tried. */
   const refused = new Map<string, number>();
   /** The addresses whose latest connection was a WebSocket. */
   const upgraded = new Set<string>();
 
   return (url, events, token) => {
-    const http = { fetch, timers, token };
+    const http = { fetch, timers, token, timeZone };
     if ((refused.get(url) ?? 0) > monotonicMs()) return dialHttp(url, http, events);
     let link: ClientLink;
     let isOpen = false;

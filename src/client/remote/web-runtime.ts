@@ -1,4 +1,5 @@
 /** The runtime of remote clients in browsers, Deno, Bun, workers and Node. */
+import { portableTimeZone } from '../../../wasm/time-zone.ts';
 import { webCodec } from '../../flow/web-codec.ts';
 import { requireApis } from '../web-apis.ts';
 import type { ClientRuntime } from './runtime.ts';
@@ -17,5 +18,7 @@ export function webRuntime(options: WebRuntimeOptions): ClientRuntime {
   requireApis(['crypto.getRandomValues']);
   const { webSocket, fetch = globalThis.fetch } = options;
   const clock = webClock();
-  return { ...clock, codec: webCodec, dial: createWebDialer({ webSocket, fetch, ...clock }) };
+  const timeZone = portableTimeZone();
+  const dial = createWebDialer({ webSocket, fetch, timeZone, ...clock });
+  return { ...clock, codec: webCodec, timeZone, dial };
 }

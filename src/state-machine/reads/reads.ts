@@ -11,7 +11,9 @@ import {
   type Statement,
 } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
+import { UNKNOWN_ZONE } from '../../../wasm/time-zone.ts';
 import { TOO_MANY_NAMES } from '../../sql/cost.ts';
+import { DATE_FUNCTION, VIEW_WITH_ZONE } from '../../sql/local-time.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Column } from '../../wire/result.ts';
@@ -169,6 +171,7 @@ export class Reads {
     const { sql, scope } = request;
     let { compileMode = 'ordinary' } = request;
     reader.timeZone = request.timeZone;
+    if (request.timeZone === UNKNOWN_ZONE) refuseLocalTime(reader, sql);
     // No thread can take such a read over.
     if (this.functions?.areIn(sql)) compileMode = 'ordinary';
     if (sql.length > INLINE_SQL_LENGTH && compileMode === 'inline') throw new ThreadRequired();
@@ -394,4 +397,14 @@ function valuesOf(shape: ParamShape, params: Params<BoundValue> | undefined): Bo
 /** Copies a view, because posting it would clone its whole buffer. */
 function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
+}
+
+function refuseLocalTime(reader: Reader, sql: string): void {
+  reader.setDeadline(Infinity);
+  if (!DATE_FUNCTION.test(sql) && !new Inspector(reader).value(VIEW_WITH_ZONE)) return;
+  throw new QuorliteError(
+    'NOT_SUPPORTED',
+    "the node does not know this client's time zone, which the query may need",
+    { hint: "update the node's runtime, or choose another zone for the client" },
+  );
 }

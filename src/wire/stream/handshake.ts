@@ -19,7 +19,7 @@ export interface StreamHello {
   readonly nonce: Uint8Array;
   /** The highest feature level that the client supports. A hello without it means level 1. */
   readonly level: number;
-  /** The time zone of `'localtime'`. Only a process that shares the node's data directory sends it. */
+  /** The time zone of `'localtime'`. A client in UTC omits it. */
   readonly timeZone?: string | undefined;
 }
 

@@ -1,8 +1,10 @@
-/** `'localtime'` and `'utc'` for the own clients of nodes outside UTC. */
+/** `'localtime'` and `'utc'` for clients outside UTC. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { shortLivedClient } from '../../../src/client/remote/short-lived/client.ts';
+import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { connect, type NodeConfig, startNode } from '../../../src/exports/index.ts';
 import { withFastReads } from '../../../wasm/fast/engine.ts';
 import { loadFastModule, loadSqliteEngine } from '../../../wasm/load/node.ts';
@@ -49,12 +51,14 @@ describe('reads', () => {
     expect(await db.queryValue("SELECT time('2027-01-05 05:00', 'utc')")).toBe('20:00:00');
   });
 
-  test('use it on every path, except for a remote client', async () => {
+  test('use that of the client on every path', async () => {
     const node = await startThreaded(await testThreads());
     onTestFinished(() => node.shutdown());
     const db = node.client;
+    vi.stubEnv('TZ', 'UTC');
     const remote = connect(node.url);
     onTestFinished(() => remote.close());
+    vi.stubEnv('TZ', 'Asia/Tokyo');
     await db.batch(SCHEMA);
     // Only a reader thread compiles a statement of this length.
     const inThread = `${DAY} /* ${' '.repeat(140_000)} */`;
@@ -71,6 +75,42 @@ describe('reads', () => {
     expect(metricOf(node, 'reader_thread_reads_total')).toBeGreaterThanOrEqual(2);
     expect((await remote.execute(DAY)).rows).toEqual(IN_UTC);
   });
+});
+
+test('remote clients bring their time zone over every transport', async () => {
+  vi.stubEnv('TZ', 'UTC');
+  const { url, client } = await start({ listen: '127.0.0.1:0' });
+  await client.databases.create('shop');
+  for (const db of [client, client.database('shop')]) await db.batch(SCHEMA);
+  vi.stubEnv('TZ', 'Asia/Tokyo');
+  const full = [
+    connect(url),
+    connect(`${url}/databases/shop`),
+    connect(url, { webSocket: false }),
+    shortLivedClient(url, fetch, {}),
+  ];
+  const clients = [...full, connectSql(url), connectSql(`${url}/databases/shop`)];
+  for (const db of clients) onTestFinished(() => db.close());
+  const insert = 'INSERT INTO events VALUES (1)';
+  for (const db of clients) {
+    expect(await db.query(DAY)).toEqual(IN_TOKYO);
+    await expectRefusal(db.execute(insert));
+  }
+  for (const db of full)
+    await expectRefusal(db.transaction((tx) => tx.execute(insert), { mode: 'immediate' }));
+});
+
+test('in a zone that the node does not know, only queries that may need it fail', async () => {
+  const { url, client } = await start({ listen: '127.0.0.1:0' });
+  async function statusOf(sql: string): Promise<number> {
+    const headers = { 'content-type': 'application/json', accept: '*/*; zone=Mars/Olympus' };
+    const body = JSON.stringify({ sql });
+    return (await fetch(`${url}/v1/query`, { method: 'POST', headers, body })).status;
+  }
+  expect(await statusOf('SELECT 1')).toBe(200);
+  expect(await statusOf("SELECT date('now', 'localtime')")).toBe(501);
+  await client.batch(SCHEMA);
+  expect(await statusOf('SELECT * FROM days')).toBe(501);
 });
 
 test('every kind of write is refused, wherever the modifier comes from', async () => {

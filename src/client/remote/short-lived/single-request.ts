@@ -21,6 +21,7 @@ import {
   writeSingleCall,
 } from '../../../wire/stream/single-call.ts';
 import { type FrameVisitor, FrameWriter, readFrames } from '../../../wire/stream/stream.ts';
+import { zoneParameter } from '../../../wire/time-zone-parameter.ts';
 import type { CallLimits } from '../../driver.ts';
 import { asClientError, callFetch, LocalError } from '../../local-error.ts';
 import type { Call } from '../calls.ts';
@@ -52,6 +53,7 @@ const LEAVES_KEY_FREE: readonly ErrorCode[] = [
 export interface RequestOwner {
   readonly url: string;
   readonly fetch: typeof fetch;
+  readonly timeZone: string | undefined;
   readonly clock: ClientClock;
   readonly limits: RemoteLimits;
   readonly token: string | TokenSource | undefined;
@@ -127,12 +129,13 @@ export class SingleRequest implements FrameVisitor, HttpProtocol<void> {
   }
 
   async send(attempt: Attempt): Promise<void> {
-    const { fetch, url } = this.#owner;
+    const { fetch, url, timeZone } = this.#owner;
     this.#attempt = attempt;
     this.#error = undefined;
     this.#failure = undefined;
     attempt.isSent = false;
     const headers: Record<string, string> = { 'content-type': SINGLE_CALL_MEDIA_TYPE };
+    if (timeZone !== undefined) headers['accept'] = `*/*${zoneParameter(timeZone)}`;
     if (attempt.token !== undefined) headers['authorization'] = bearerHeader(attempt.token);
     const init = { method: 'POST', headers, body: this.#encode() };
     attempt.isSent = true;

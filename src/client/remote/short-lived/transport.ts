@@ -40,6 +40,7 @@ export class ShortLivedTransport implements RequestOwner {
   readonly url: string;
   readonly fetch: typeof fetch;
   readonly clock: ClientClock;
+  readonly timeZone: string | undefined;
   readonly limits: RemoteLimits;
   readonly token: string | TokenSource | undefined;
   readonly requests: Set<SingleRequest> = new Set();
@@ -58,6 +59,7 @@ export class ShortLivedTransport implements RequestOwner {
     this.url = target.urls[0] + STREAM_PATH;
     this.fetch = send;
     this.clock = clock;
+    this.timeZone = target.options.runtime?.timeZone;
     this.limits = target.limits;
     this.token = typeof token === 'function' ? state.tokensOn(clock)! : (token ?? undefined);
     this.state = state;
