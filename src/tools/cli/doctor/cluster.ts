@@ -117,7 +117,7 @@ function checkReleases({ best, members }: Survey): Finding {
       `upgrade the older nodes to Quorlite ${newest}, and restart them one at a time`,
     );
   }
-  const { level = 1, newest, waiting } = best.status.features ?? {};
+  const { level, newest, waiting } = best.status.features;
   const detail = `${best.version}, feature level ${level}`;
   if (!waiting) return finding('releases', 'ok', detail);
   return finding(
