@@ -2,7 +2,8 @@
  * The feature level that introduced each capability. Import it as `Since` and write `level >= Since.fuel`. Bundlers
  * inline these constants as long as this file has nothing else. A released number never changes.
  *
- * Module operations and cluster settings declare their own level, in their `since` field.
+ * Only the apply side and offline devices use those up to `LEVEL_FLOOR`. Module operations and cluster settings declare
+ * their own level, in their `since` field.
  */
 
 // Release 0.2
@@ -13,14 +14,6 @@ export const featureLevels = 2;
 export const modules = 2;
 export const imports = 2;
 export const interactiveTransactions = 2;
-export const liveQueries = 2;
-/** A command can be restricted to the tables of its token. */
-export const scopes = 2;
-/** A client responds to a challenge on an open connection. */
-export const secondLogin = 2;
-export const barredNodeIds = 2;
-/** The downtime of a single node counts towards expiry. */
-export const downtimeExpiry = 2;
 /** Row ids and counts are per statement, whole REALs keep their type, and column names can be required to differ. */
 export const statementResults = 2;
 /** Every script can set PRAGMAs such as `foreign_keys`. */
@@ -66,14 +59,6 @@ export const editRight = 3;
 export const tokenBeginMode = 3;
 /** Webhooks have retry times, secret rotation and a body limit. */
 export const webhookOptions = 3;
-export const pipelinedTransactions = 3;
-export const forwardedReads = 3;
-export const demotions = 3;
-export const engineSwitches = 3;
-export const cpuLimit = 3;
-export const autoAnalyze = 3;
-/** A peer lists and cancels its statements, and compacts its files, on request. */
-export const maintenanceRequests = 3;
 
 // Release 0.4
 
@@ -86,16 +71,8 @@ export const dependentOfflineWrites = 4;
 export const largeUploads = 4;
 export const webhookClusterId = 4;
 export const vacuumKeepsRowids = 4;
-/** A ticket names the cluster and provider for which it is valid. */
-export const ticketRealms = 4;
-/** An observer resumes an interrupted snapshot. */
-export const resumedSnapshots = 4;
-/** A client accepts a ping before the challenge. */
-export const loginPing = 4;
 /** Databases besides `main`. */
 export const databases = 4;
-/** The setting `readLeaseMs`, and with it the `leaseMs` of Raft messages. */
-export const readLeases = 4;
 /** The commits of drop-in drivers (`connection-log.ts`). Every change of a database's SQL data leaves a table mark. */
 export const connectionLogs = 4;
 /** VACUUM, and the import of a SQLite file, accept a schema with double-quoted strings. */
@@ -137,18 +114,12 @@ export const sequences = 5;
 
 /** The idempotency keys of `short-key.ts` expire after minutes, and have their own budget. */
 export const shortKeys = 6;
-/** A Durable Object stores its log in packs (`storage/row-pack.ts`), which older releases cannot read. */
-export const packedRows = 6;
-/** An idempotency key is recognized across the JWTs of one subject. */
-export const subjectKeys = 6;
 /** At a limit, the longest-idle session is evicted and leaves a tombstone, from which a new write resumes it. */
 export const sessionEviction = 6;
 /** The `edit` right cannot evade a trigger with a conflict clause. */
 export const conflictClauses = 6;
 /** A command can name a predecessor in its session (`write-order.ts`). */
 export const writeOrder = 6;
-/** The begin of a transaction names the subject of its JWT to the leader. */
-export const beginSubjects = 6;
 /** An entry may set the date back. What expires by date also needs elapsed time. */
 export const dateCorrections = 6;
 /** Writes that would fill an index of `index-marks.ts` differently from its application are refused. */
@@ -162,8 +133,6 @@ export const exceededLimits = 6;
  * date. A restored table keeps its AUTOINCREMENT counter.
  */
 export const uniqueNumbers = 6;
-/** A node serves its backup spool to the leader, and its identity file may have `uploaded`. */
-export const backupSpool = 6;
 /** A database can be protected from deletion and replacement. */
 export const protection = 6;
 /** The catalog records the file of a drop-in driver's database. */
@@ -172,8 +141,6 @@ export const fileRecords = 6;
 export const timelines = 6;
 /** Shared data: the operations of `action.ts`, and their tables in imports. */
 export const sharing = 6;
-/** The option `engine: 'sqlite'` means SQLite 3.55. A node that holds a lower level keeps 3.54, so that it can be rolled back. */
-export const currentSqlite = 6;
 
 // Release 0.7
 
@@ -197,12 +164,8 @@ export const engineChanges = 7;
 export const losslessRebuilds = 7;
 /** An evicted sender of volatile writes leaves a tombstone, which refuses its retries. */
 export const volatileTombstones = 7;
-/** A node finishes its full backup after it loses the leadership, and describes that upload to the next leader. */
-export const backupUploads = 7;
 /** An import checks foreign keys again when it publishes, if a related table has changed since its last slice. */
 export const importKeyChecks = 7;
-/** A leader runs the writes to volatile caches of a follower that is catching up. */
-export const relayedWrites = 7;
 
 // Release 0.8
 

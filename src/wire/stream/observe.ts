@@ -28,7 +28,7 @@ export interface ObserveRequest {
   /** The origin (`originOf`) of the observer's data; '' if it has none. */
   readonly origin: string;
   /**
-   * The last entry that it has applied. With `snapshot`, from `Since.resumedSnapshots` on, `index` is
+   * The last entry that it has applied. With `snapshot`, `index` is
    * instead that of an interrupted snapshot or 0, and `term` has the `sectionBit` of each section
    * that arrived. Earlier nodes ignore both in such a request.
    */
