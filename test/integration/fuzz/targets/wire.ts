@@ -13,7 +13,6 @@ import { amendError } from '../../../../src/util/error.ts';
 import { ByteReader } from '../../../../src/wire/bytes.ts';
 import { BatchBuilder, type Command, decodeCommand } from '../../../../src/wire/command.ts';
 import { readEntry, verifyEntry } from '../../../../src/wire/entry.ts';
-import { readJsonValue } from '../../../../src/wire/json/values.ts';
 import { decodeLevelChange, encodeLevelChange } from '../../../../src/wire/feature-level.ts';
 import {
   encodeImportRequest,
@@ -23,6 +22,7 @@ import {
   STEP,
   stepsIn,
 } from '../../../../src/wire/import-steps.ts';
+import { readJsonValue } from '../../../../src/wire/json/values.ts';
 import { readLongOutcome } from '../../../../src/wire/long-result.ts';
 import type { MembershipEntry } from '../../../../src/wire/membership.ts';
 import {
