@@ -67,7 +67,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
     }
 
     /** `reason` is why the WebSocket failed; '' if the runtime could not create one. */
-    function overHttp(reason: string): void {
+    function fallBackToHttp(reason: string): void {
       if (isRacing) return;
       isRacing = true;
       stopWaiting();
@@ -103,7 +103,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
     }
 
     const stopWaiting = setLenientTimeout(timers, FALLBACK_DELAY_MS, () =>
-      overHttp('no response to the WebSocket upgrade'),
+      fallBackToHttp('no response to the WebSocket upgrade'),
     );
     const socket: ClientLink = dialWebSocket(webSocket, url, {
       opened() {
@@ -122,11 +122,11 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
         refuse({ code: 'NOT_SUPPORTED', detail: `no Quorlite node at ${url}: ${detail}` });
       },
       // A runtime may define `WebSocket` without supporting it.
-      threw: (error) => (maySendToken(token, url) ? overHttp('') : threw(error)),
+      threw: (error) => (maySendToken(token, url) ? fallBackToHttp('') : threw(error)),
       closed(reason) {
         if (isOpen) return events.closed(reason);
         events.advanced?.();
-        overHttp(reason);
+        fallBackToHttp(reason);
       },
     });
     link = socket;
