@@ -86,14 +86,14 @@ export class Site {
   readonly unreachable: Set<string> = new Set();
   lostResponses = 0;
 
-  constructor(world: VirtualWorld, size: number, featureLevel: number | undefined) {
+  constructor(world: VirtualWorld, size: number) {
     this.world = world;
     this.members = Array.from({ length: size }, (_, at) => at + 1);
-    for (const id of [...this.members, OBJECT]) this.servers.set(id, this.#open(id, featureLevel));
+    for (const id of [...this.members, OBJECT]) this.servers.set(id, this.#open(id));
     this.listen(MAIN);
   }
 
-  #open(id: number, featureLevel: number | undefined): Server {
+  #open(id: number): Server {
     const process = this.world.createProcess(`n${id}`);
     const { platform } = process;
     const configured = id === OBJECT ? [id] : this.members;
@@ -108,7 +108,6 @@ export class Site {
         return transport;
       },
       options: {
-        featureLevel,
         url: urlOf(id),
         nodes: new Map(configured.map((member) => [member, urlOf(member)])),
         heartbeatMs: IDLE_TIMER_MS,

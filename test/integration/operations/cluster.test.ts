@@ -129,15 +129,26 @@ test('top shows rates, error codes and plans, and escapes control characters in 
   expect((await top('--count', '0')).code).toBe(2);
 });
 
-test('doctor reports the wrong clock of a single node, and the date that it leaves in the log', async () => {
-  const cluster = await clusterOf(1);
-  const node = cluster.nodes[0]!;
+/** Starts a cluster whose clocks are all an hour ahead, and writes to it. */
+async function clusterAhead(size: number) {
+  const cluster = await clusterOf(size);
   const clock = join(cluster.directory, 'clock.cjs');
   writeFileSync(clock, 'const { now } = Date; Date.now = () => now() + 3_690_000;');
-  await node.start({ env: { NODE_OPTIONS: `--require ${clock}` } });
+  await cluster.start({ env: { NODE_OPTIONS: `--require ${clock}` } });
   await clientOf(cluster.urls).execute('CREATE TABLE t (a)');
-  await diagnosis(node.url, /warn node 1: the cluster's date is 36\d\d s ahead of this machine's/);
-  await node.stop();
-  await node.start({ env: {} });
-  await diagnosis(node.url, /warn node 1: the log's date is 3\d{3} s ahead of its clock/);
+  return cluster;
+}
+
+test('doctor reports the wrong clock of a single node', async () => {
+  const { url } = (await clusterAhead(1)).nodes[0]!;
+  await diagnosis(url, /warn node 1: the cluster's date is 36\d\d s ahead of this machine's/);
+}, 60_000);
+
+test('doctor reports a date in the log that no leader has corrected yet', async () => {
+  const cluster = await clusterAhead(2);
+  const node = cluster.nodes[0]!;
+  await cluster.stop();
+  node.launch({ env: {} });
+  await eventually(async () => (await node.status()) !== null);
+  await diagnosis(node.url, /node 1: .*the log's date is 3\d{3} s ahead of its clock/);
 }, 60_000);

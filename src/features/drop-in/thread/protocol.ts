@@ -189,7 +189,7 @@ export interface FileStatus {
   readonly path: string;
   readonly database: string;
   readonly exists: boolean;
-  /** `untouched` is the behaviour of release 0.4. */
+  /** `untouched` is the file of a database without a mirror. */
   readonly file:
     | 'mirror'
     | 'marker'

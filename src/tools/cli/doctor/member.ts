@@ -233,7 +233,7 @@ function logDate(view: NodeView, cluster: Survey): Problem | null {
   return [
     'warn',
     `the log's date is ${Math.round(aheadMs / 1000)} s ahead of its clock`,
-    'set the clocks of all voters, and finish any upgrade; the leader then corrects the date',
+    'set the clocks of all voters; the leader then corrects the date',
   ];
 }
 

@@ -22,27 +22,18 @@ import { Sidecar, stateOf } from '../../../../src/features/drop-in/mirror/sideca
 import { TOMBSTONES } from '../../../../src/features/import-export/import/sqlite/file-marks.ts';
 import type { DatabaseInfo } from '../../../../src/wire/databases.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import {
-  DriverProcess,
-  NO_DECLARATIONS,
-  replaceable,
-  scratchDirectory,
-} from '../../../support/driver-process.ts';
+import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   describeFiles,
   fileCommand,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
   withSqlite,
 } from '../../../support/file-application.ts';
 import { MAIN } from '../../../support/process-cluster.ts';
-import { releasedBuild } from '../../../support/released.ts';
 import { type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
-import { ROOT } from '../../../support/source.ts';
 
-const RELEASE_0_5 = '4ece1772';
 const DECLARED = { QUORLITE_REPLICATED_FILES: '*.db' };
 const KEY = { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) };
 /** Deno also has its own calls for listings. */
@@ -206,14 +197,6 @@ describeFiles('the records of files', () => {
     expect(await runOnce(cwd, env, code)).toEqual([[], ['a.db-quorlite', 'ENOTEMPTY']]);
   });
 
-  test('below feature level 6, a message says that the cluster protects nothing', async () => {
-    const { env } = await startCluster({ featureLevel: 5 });
-    const app = startApplication(scratchDirectory(), { ...env, ...DECLARED });
-    await app.run(`add('a.db', 1); add('b.db', 2)`);
-    await app.end();
-    expect(app.stderr.match(/below feature level 6/g)).toHaveLength(1);
-  });
-
   test.for(ciOrCampaign([KEY], [{}, KEY]))(
     'WAL mode, file modes and times survive a download and a release, with %j',
     async (key) => {
@@ -347,34 +330,15 @@ describeFiles('the records of files', () => {
     expect(await fileCommand(two, env, 'release', '.')).toMatchObject(both);
   });
 
-  test('a driver of release 0.5 cannot destroy a protected database, or its mirrors', async () => {
-    const register = join(releasedBuild(RELEASE_0_5), 'dist/node/register.js');
+  test('a tombstone that release 0.5 has left after a refused delete removes no mirror', async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();
-    const fill = `add('a.db', 1); fs.copyFileSync('a.db', 'seed'); add('a.db', 2)`;
-    await runOnce(cwd, { ...env, ...DECLARED }, fill);
-    // It cannot open a database at feature level 6, but its file calls need no replica.
-    const old = new DriverProcess({
-      cwd,
-      // That release rejects the variables that declare files.
-      env: { ...env, ...NO_DECLARATIONS },
-      program: join(ROOT, 'test/support/file-program.mjs'),
-      command: [...NODE_24.command, '--import', register],
-    });
-    const app = startApplication(cwd, env);
-    for (const call of [
-      `rmSync('a.db')`,
-      `copyFileSync('seed', 'a.db')`,
-      `renameSync('a.db', 'b.db')`,
-    ])
-      expect((await old.failure(`fs.${call}`)).message, call).toContain('is protected');
-    expect(await app.run(`return ['a.db', 'b.db'].flatMap(values)`)).toEqual([1, 2, 1, 2]);
-    await app.end();
+    await runOnce(cwd, { ...env, ...DECLARED }, `add('a.db', 1)`);
 
     // Under another prefix, the mirror is not that of its path's database, so its tombstone is looked up.
     const { id } = await infoOf(node.client, 'a.db');
     const tombstone = () => node.client.cache(TOMBSTONES).get(`${id}`);
-    expect(await tombstone()).toBe(1);
+    await node.client.cache(TOMBSTONES).set(`${id}`, 1);
     await runOnce(cwd, { ...env, QUORLITE_DATABASE_PREFIX: 'other.' }, `fs.existsSync('a.db')`);
     expect(existsSync(join(cwd, 'a.db'))).toBe(true);
     await promisify(execFile)(process.execPath, [MAIN, 'databases', 'unprotect', 'a.db', node.url]);

@@ -240,7 +240,7 @@ export class Locator {
   }
 
   /**
-   * Whether the application's calls on the file concern its database. They do not for one of release 0.4. An unfinished
+   * Whether the application's calls on the file concern its database. They do not for one without a mirror. An unfinished
    * import has set the mark too, which counts only with `isOpening`.
    */
   async isMirrored({ relation, info }: Location, isOpening: boolean = false): Promise<boolean> {
