@@ -30,7 +30,7 @@ export interface ObserveRequest {
   /**
    * The last entry that it has applied. With `snapshot`, `index` is
    * instead that of an interrupted snapshot or 0, and `term` has the `sectionBit` of each section
-   * that arrived. Earlier nodes ignore both in such a request.
+   * that arrived.
    */
   readonly index: number;
   readonly term: number;

@@ -30,7 +30,7 @@ export interface ClusterStatus {
   readonly members: readonly MemberStatus[];
   readonly waiting: string;
   readonly backup?: BackupStatus;
-  readonly features?: { readonly level: number; readonly newest: number; readonly waiting: string };
+  readonly features: { readonly level: number; readonly newest: number; readonly waiting: string };
 }
 
 export interface Column {
