@@ -23,6 +23,8 @@ const BUNDLES = [
     conditions: ['workerd', 'worker'],
     external: ['cloudflare:*'],
     loader: { '.wasm': 'copy' },
+    // A Worker is deployed whole, with the code that it imports dynamically.
+    splitting: false,
   },
 ];
 

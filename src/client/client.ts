@@ -4,12 +4,11 @@
  */
 
 import { withInvalidated } from '../features/devices/sharing/client/invalidated.ts';
-import type { share } from '../features/devices/sharing/client/share.ts';
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
 import { repeatWhileCatchingUp } from '../util/catching-up.ts';
 import { resolveDeadline } from '../util/deadline.ts';
-import { badRequest } from '../util/error.ts';
+import { asQuorliteError, badRequest } from '../util/error.ts';
 import { databaseNameIn } from '../wire/databases.ts';
 import { download } from './backup-download.ts';
 import {
@@ -54,8 +53,6 @@ const BACKUP_TIMEOUT_MS = 3_600_000;
 
 const EXPORT_OPTIONS = ['format', 'tables', 'spreadsheet', 'folder', ...FRESHNESS_OPTIONS];
 
-export type Share = typeof share;
-
 export interface ClientDefaults {
   readonly integers: IntegerMode;
   readonly timeoutMs: number | undefined;
@@ -68,7 +65,6 @@ interface Shared {
   readonly callLimits: FillLimits;
   readonly dates: Dates;
   readonly cache: CachedReads;
-  readonly share: Share;
   readonly published: { index: number };
 }
 
@@ -79,22 +75,14 @@ interface Root {
   transactions(): ClientTransactions;
 }
 
-/**
- * Throws `BAD_REQUEST` for invalid defaults. The caller chooses between `share` and `lazyShare`. A Worker is one file, in
- * which `import()` only adds bytes: esbuild wraps each dependency in an initializer that all its importers call.
- */
-export function createClient(
-  transport: Driver,
-  { integers, timeoutMs }: ClientDefaults,
-  share: Share,
-): Client {
+/** Throws `BAD_REQUEST` for invalid defaults. */
+export function createClient(transport: Driver, { integers, timeoutMs }: ClientDefaults): Client {
   return assemble(transport, {
     transport,
     integers,
     callLimits: createCallLimits(timeoutMs),
     dates: new Dates(transport),
     cache: new CachedReads(transport),
-    share,
     published: { index: 0 },
   });
 }
@@ -169,8 +157,11 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     migrate: (migrations, options) =>
       withInvalidated(migrate(migrations, options), client, callOptionsIn(options)),
     act,
-    share: async (definition, options) =>
-      shared.share(uncached, definition, limitsOf('share', options)),
+    async share(definition, options) {
+      const limits = limitsOf('share', options);
+      const { share } = await loadShare();
+      return share(uncached, definition, limits);
+    },
     counter: createCounters(calls),
     counters: createCounterList(calls),
     cache: createCaches(calls, lock, transport),
@@ -313,4 +304,11 @@ function createBackups(driver: Driver, callLimits: FillLimits): Backups {
       );
     },
   };
+}
+
+/** Few programs call `share`, and its code is a tenth of a client. */
+function loadShare() {
+  return import('../features/devices/sharing/client/share.ts').catch((error: unknown) => {
+    throw asQuorliteError(error, 'not-applied');
+  });
 }

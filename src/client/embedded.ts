@@ -2,7 +2,6 @@
 
 import type { NodeService } from '../node/contract.ts';
 import type { Platform } from '../platform/contract.ts';
-import { share } from './bundled-features.ts';
 import { createClient } from './client.ts';
 import type { Client, IntegerMode } from './contract.ts';
 import { createEmbeddedDriver } from './embedded-driver.ts';
@@ -20,9 +19,5 @@ export interface EmbeddedClientOptions {
 /** `close` closes only this client, never the node. */
 export function createEmbeddedClient(service: NodeService, options: EmbeddedClientOptions): Client {
   const { platform, integers = 'auto', timeoutMs, mayReadNow } = options;
-  return createClient(
-    createEmbeddedDriver(service, platform, mayReadNow),
-    { integers, timeoutMs },
-    share,
-  );
+  return createClient(createEmbeddedDriver(service, platform, mayReadNow), { integers, timeoutMs });
 }

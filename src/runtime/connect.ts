@@ -2,7 +2,6 @@
 
 import type { Client, SharingDefinition } from '../client/contract.ts';
 import { provideImporter } from '../client/importer.ts';
-import { lazyShare, loadImporter } from '../client/lazy-features.ts';
 import { openDispatcher } from '../client/remote/open-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../client/remote/remote-client.ts';
 
@@ -24,6 +23,6 @@ export function connect<S extends SharingDefinition = SharingDefinition>(
   urls: string | readonly string[],
   options: ConnectOptions = {},
 ): Client<S> {
-  provideImporter(loadImporter);
-  return remoteClient(urls, options, lazyShare, openDispatcher) as Client<S>;
+  provideImporter(() => import('../features/import-export/import/import.ts'));
+  return remoteClient(urls, options, openDispatcher) as Client<S>;
 }

@@ -6,7 +6,7 @@ import { badRequest, type QuorliteError } from '../../util/error.ts';
 import { shownArgument } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { isMigrationRef } from '../../wire/required-migration.ts';
-import { createClient, type Share } from '../client.ts';
+import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import { databaseOfUrls, urlList } from '../database-url.ts';
 import type { Driver } from '../driver.ts';
@@ -112,13 +112,12 @@ export interface ConnectTarget {
 export function remoteClient(
   urls: string | readonly string[],
   options: ConnectOptions,
-  share: Share,
   open: (target: ConnectTarget) => Dispatching,
 ): Client {
-  return clientOnDriver(remoteDriver(urls, options, open), options, share);
+  return clientOnDriver(remoteDriver(urls, options, open), options);
 }
 
-export function clientOnDriver(driver: Driver, options: ConnectOptions, share: Share): Client {
+export function clientOnDriver(driver: Driver, options: ConnectOptions): Client {
   const { integers = 'auto', timeoutMs } = options;
   const { timers } = options.runtime ?? webClock();
   const client = createClient(
@@ -126,7 +125,6 @@ export function clientOnDriver(driver: Driver, options: ConnectOptions, share: S
       timers.after(0, respond),
     ),
     { integers, timeoutMs },
-    share,
   );
   return options.decode ? withDecoding(client, options.decode) : client;
 }

@@ -3,7 +3,6 @@
  * of `db.import`.
  */
 
-import { share } from '../bundled-features.ts';
 import type { Client, SharingDefinition } from '../contract.ts';
 import { databaseOfUrls } from '../database-url.ts';
 import type { Driver } from '../driver.ts';
@@ -50,5 +49,5 @@ export function workerClient(target: ConnectTarget, createRuntime?: () => Client
     createRuntime: createRuntime ?? (() => runtimeOf(options)),
     open,
   });
-  return clientOnDriver(driver, options, share);
+  return clientOnDriver(driver, options);
 }

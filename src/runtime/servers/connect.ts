@@ -1,7 +1,6 @@
 /** `connect` on the server runtimes: Node.js, Deno and Bun. */
 
 import type { Client, SharingDefinition } from '../../client/contract.ts';
-import { lazyShare } from '../../client/lazy-features.ts';
 import { DeferredDispatcher } from '../../client/remote/deferred-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../../client/remote/remote-client.ts';
 import { resolveTls } from '../../config/tls.ts';
@@ -38,7 +37,7 @@ export function connect<S extends SharingDefinition = SharingDefinition>(
   provideFileImporter();
   const { tls, ...given } = { ...options, webSocket: options?.webSocket ?? findWebSocket() };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
-  const client = remoteClient(urls, given, lazyShare, (reached) => {
+  const client = remoteClient(urls, given, (reached) => {
     if (trust === null) return openWithSharedLogins(reached);
     return new DeferredDispatcher(async () => {
       const { secureRuntime } = await import('../tls/client.ts');

@@ -9,7 +9,6 @@ import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { createClient } from '../../client/client.ts';
 import { createEmbeddedDriver } from '../../client/embedded-driver.ts';
-import { lazyShare } from '../../client/lazy-features.ts';
 import { yieldingDriver } from '../../client/yielding-driver.ts';
 import { basePathOf } from '../../config/address.ts';
 import { isProtected, unprotectedMount } from '../../config/protections.ts';
@@ -203,7 +202,6 @@ async function compose(parts: Parts): Promise<StartedNode> {
           integers: 'auto',
           timeoutMs: undefined,
         },
-        lazyShare,
       );
       return { client: withMigrationFolders(client) };
     }

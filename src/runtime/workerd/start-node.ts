@@ -1,6 +1,5 @@
 /** `startNode` in an application's own Durable Object, which controls routing and keeps its alarm and WebSockets. */
 
-import { share } from '../../client/bundled-features.ts';
 import { createClient } from '../../client/client.ts';
 import type { Client } from '../../client/contract.ts';
 import { yieldingDriver } from '../../client/yielding-driver.ts';
@@ -168,7 +167,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   const driver = yieldingDriver(createWakingDriver(hibernation, running), (respond) =>
     setTimeout(respond, 0),
   );
-  const client = createClient(driver, { integers: 'auto', timeoutMs: undefined }, share);
+  const client = createClient(driver, { integers: 'auto', timeoutMs: undefined });
   return {
     id,
     client,

@@ -37,9 +37,7 @@ const REGISTRATIONS: { readonly [path: string]: string } = {
   'src/node/open-machine.ts': 'apply code, in a state machine',
 
   'src/client/contract.ts': 'the types of the calls of shared data',
-  'src/client/client.ts': 'the check of the sharing definition after a migration',
-  'src/client/bundled-features.ts': 'code that is bundled with a client',
-  'src/client/lazy-features.ts': 'code that a client loads on demand',
+  'src/client/client.ts': 'the call that shares data, and its check after a migration',
   'src/client/embedded-driver.ts': 'exports from the own node',
   'src/backup/restore/node-restores.ts': 'the restore of single tables, which is an import',
 
@@ -47,6 +45,7 @@ const REGISTRATIONS: { readonly [path: string]: string } = {
   'src/api/routes/migrate.ts': 'the check of the sharing definition after a migration',
   'src/api/stream/requests.ts': 'streams of the client protocol',
 
+  'src/runtime/connect.ts': 'the importer of a client without files',
   'src/runtime/servers/api-servers.ts': 'the protocols of libSQL and rqlite',
   'src/runtime/servers/apply-thread.ts': 'apply code, in a thread',
   'src/runtime/servers/connect.ts': 'the features of a client on a server',

@@ -1,6 +1,5 @@
 /** Assembles a client whose simple calls are one request each. `docs/reference/short-lived-clients.md` has the rules. */
 
-import { share } from '../../bundled-features.ts';
 import type { Client } from '../../contract.ts';
 import type { Driver } from '../../driver.ts';
 import { Pauses } from '../driver.ts';
@@ -26,7 +25,7 @@ export function shortLivedClient(
     const own = { ...target, options: { ...options, runtime } };
     return driverOn(new ShortLivedTransport(own, send, runtime, state), runtime);
   }
-  return clientOnDriver(perRequestDriver({ traits: TRAITS, createRuntime, open }), options, share);
+  return clientOnDriver(perRequestDriver({ traits: TRAITS, createRuntime, open }), options);
 }
 
 function driverOn(transport: ShortLivedTransport, runtime: ClientRuntime): Driver {

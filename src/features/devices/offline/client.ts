@@ -8,7 +8,6 @@ import {
 import { createClient } from '../../../client/client.ts';
 import type { Client } from '../../../client/contract.ts';
 import type { Driver, DriverQuery } from '../../../client/driver.ts';
-import { lazyShare } from '../../../client/lazy-features.ts';
 import { isOrmQuery } from '../../../client/live/orm-query.ts';
 import { createRun } from '../../../client/run.ts';
 import type { QueryOptions } from '../../../client/statements.ts';
@@ -42,7 +41,7 @@ export async function openOfflineClients(
   const callLimits = createCallLimits(undefined);
   const syncClient = new SyncClient(driver, callLimits, options);
   const { sync } = syncClient;
-  const ordinary = createClient(yieldingDriver(driver, options.soon), DEFAULTS, lazyShare);
+  const ordinary = createClient(yieldingDriver(driver, options.soon), DEFAULTS);
   const localDriver: Driver = {
     ...driver,
     write: (operation, limits, done) => syncClient.write(operation, limits, done),
@@ -50,7 +49,7 @@ export async function openOfflineClients(
     stream: (query, limits) => driver.stream(withPendingWrites(query), limits),
     close: async () => {},
   };
-  const local = createClient(yieldingDriver(localDriver, options.soon), DEFAULTS, lazyShare);
+  const local = createClient(yieldingDriver(localDriver, options.soon), DEFAULTS);
 
   async function close(): Promise<void> {
     await local.close();

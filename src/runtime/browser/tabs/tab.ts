@@ -4,7 +4,6 @@
  */
 import type { Client } from '../../../client/contract.ts';
 import { provideImporter } from '../../../client/importer.ts';
-import { lazyShare } from '../../../client/lazy-features.ts';
 import { type ConnectOptions, remoteClient } from '../../../client/remote/remote-client.ts';
 import type { ClientLink, ClientRuntime } from '../../../client/remote/runtime.ts';
 import { dispatcherOn } from '../../../client/remote/runtime-dispatcher.ts';
@@ -138,9 +137,7 @@ export class Tab implements ClientRuntime {
 
   #connect(): Client {
     provideImporter(() => import('../../../features/import-export/import/import.ts'));
-    return remoteClient(NODE_URL, this.connectOptions, lazyShare, (target) =>
-      dispatcherOn(this, target),
-    );
+    return remoteClient(NODE_URL, this.connectOptions, (target) => dispatcherOn(this, target));
   }
 
   #dropClient(): void {

@@ -6,7 +6,6 @@
 import { checkOptions } from '../../../../client/call-options.ts';
 import type { Client } from '../../../../client/contract.ts';
 import type { Driver, DriverQuery } from '../../../../client/driver.ts';
-import { lazyShare } from '../../../../client/lazy-features.ts';
 import { checkTarget, clientOnDriver } from '../../../../client/remote/remote-client.ts';
 import { requireApis } from '../../../../client/web-apis.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
@@ -37,7 +36,7 @@ export function connectRqlite(
   const { fetch: _, ...shared } = options;
   const address = parseAddress([urls].flat());
   const checked = checkTarget(address.urls, shared).options;
-  return sqlOnly(clientOnDriver(driverOf(address, options), checked, lazyShare));
+  return sqlOnly(clientOnDriver(driverOf(address, options), checked));
 }
 
 function sqlOnly(client: Client): Client {
