@@ -19,8 +19,8 @@ export function replaceable(files: string): Variables {
   return { QUORLITE_REPLICATED_FILES: files, QUORLITE_REPLACEABLE_FILES: files };
 }
 
-/** The declarations of a test that has none of its own. */
-export const REPLACEABLE: Variables = replaceable('**/*.db');
+/** The declarations of a test that has none of its own. With a certain root, `a.db` and `x/a.db` are two files. */
+export const REPLACEABLE: Variables = { ...replaceable('**/*.db'), QUORLITE_ROOT: '.' };
 
 /** Keeps the variable out of the environment. */
 export const NO_DECLARATIONS: Variables = { QUORLITE_REPLICATED_FILES: undefined };

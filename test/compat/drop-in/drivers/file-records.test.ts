@@ -95,7 +95,7 @@ describeFiles('the records of files', () => {
     expect(first.stderr).not.toContain('QUORLITE_ROOT');
 
     // The application is in a subdirectory of the new machine's root.
-    const second = startApplication(two, env);
+    const second = startApplication(two, { ...env, QUORLITE_ROOT: undefined });
     await second.run(`fs.mkdirSync('app/data', { recursive: true }); add('c.db', 3)`);
     const refusal = await second.failure(`add('app/data/a.db', 2)`);
     expect(refusal.message).toContain(`QUORLITE_ROOT=${join(two, 'app')};`);
@@ -130,7 +130,7 @@ describeFiles('the records of files', () => {
     const cwd = scratchDirectory();
     const root = join(cwd, 'app');
     const env = declaring(join(root, 'a.db'));
-    mkdirSync(root);
+    renameSync(packageNamed('shop'), root);
     const app = startApplication(cwd, env);
     for (const call of [`add('app/a.db', 2)`, `fs.existsSync('app/a.db')`])
       expect((await app.failure(call)).message, call).toContain(`QUORLITE_ROOT=${root};`);
