@@ -25,6 +25,11 @@ function refusal(config: NodeConfig, context = {}): QuorliteError {
   throw new Error(`accepted: ${JSON.stringify(config)}`);
 }
 
+test('a featureLevel below the floor is refused with the remedy', () => {
+  expect(refusal({ featureLevel: 6 }).message).toMatch(/remove the option, or set it to 7/);
+  expect(resolveConfig({ featureLevel: 7 }).featureLevel).toBe(7);
+});
+
 describe('defaults', () => {
   test('an empty configuration is node 1 without a port', () => {
     const config = resolveConfig({});

@@ -1,8 +1,7 @@
 /** Data directories and backups that earlier releases wrote: each opens, with everything that it held then. */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -10,7 +9,6 @@ import type { Client } from '../../../src/client/contract.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { Login } from '../../../src/observer/login.ts';
 import { ensureBuilt } from '../../support/build.ts';
-import { startBuiltCluster } from '../../support/built-cluster.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { MAIN, patientClient } from '../../support/process-cluster.ts';
 import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
@@ -83,19 +81,6 @@ async function expectLevel3(client: Client, { level3 }: Expected): Promise<void>
     floats: Float32Array.of(1.5),
   });
 }
-
-test("a driver that commits statements runs the cluster's SQLite", {
-  timeout: 120_000,
-}, async () => {
-  const { urls, dispose } = await startBuiltCluster([{ featureLevel: 4, storage: 'memory' }]);
-  onTestFinished(dispose);
-  const cwd = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
-  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
-  const code = `
-    db.exec('CREATE TABLE t (v)');
-    console.log(JSON.stringify(db.prepare('INSERT INTO t VALUES (sqlite_version()) RETURNING v').all()));`;
-  expect(await runDriver(cwd, code, { QUORLITE_URL: urls[0] })).toEqual([{ v: '3.54.1' }]);
-});
 
 /** Releases 0.4 and 0.5 have directories and a backup of their own below, which CI opens. */
 const IN_CI = RELEASES.filter((release) => ![4, 5].includes(RELEASED_LEVELS[release]!));
