@@ -1,4 +1,4 @@
-/** The sending half of the flow layer: queues, fragments and compresses messages. */
+/** The sending half of the flow layer: queues, fragments and compresses messages. Small urgent ones overtake the queues (rule R11). */
 import type { Codec } from '../platform/contract.ts';
 import type { Link } from '../platform/links.ts';
 import { equalBytes } from '../util/equal-bytes.ts';
