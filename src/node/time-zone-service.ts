@@ -1,6 +1,6 @@
 /** Gives clients the time zone of their process: their reads use it, and their writes refuse it. */
 
-import { isOutsideUtc, isTimeZone, OWN_ZONE, UNKNOWN_ZONE } from '../../wasm/time-zone.ts';
+import { isOutsideUtc, isTimeZone, OWN_ZONE, UNKNOWN_ZONE } from '../util/time-zone.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { markOutsideUtc, takesTimeZoneMark } from '../wire/time-zone-mark.ts';
 import type { NodeService, WriteRequest } from './contract.ts';

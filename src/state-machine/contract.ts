@@ -105,7 +105,7 @@ export interface ReadRequest {
    * `ThreadRequired`. `thread` is only for `detachRead`, which then compiles nothing.
    */
   readonly compileMode?: CompileMode | undefined;
-  /** The time zone of `'localtime'`, as in `wasm/time-zone.ts`. Default: UTC. */
+  /** The time zone of `'localtime'`, as in `util/time-zone.ts`. Default: UTC. */
   readonly timeZone?: string | undefined;
   /** It throws `heldError` while the database is held. */
   readonly respectsHold?: boolean | undefined;

@@ -3,11 +3,11 @@
  * SQL functions.
  */
 import { must } from '../../src/util/assert.ts';
+import { offsetIn } from '../../src/util/time-zone.ts';
 import * as Since from '../../src/wire/since.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
-import { offsetIn } from '../time-zone.ts';
 import {
   ACTION,
   isEncodingProbe,

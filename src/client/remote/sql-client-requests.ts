@@ -3,8 +3,8 @@
  * have been applied.
  */
 
-import { portableTimeZone } from '../../../wasm/time-zone.ts';
 import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { portableTimeZone } from '../../util/time-zone.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
 import { callParameter } from '../../wire/pending-call.ts';
 import { zoneParameter } from '../../wire/time-zone-parameter.ts';

@@ -1,6 +1,7 @@
 /** The runtime of remote clients in browsers, Deno, Bun, workers and Node. */
-import { portableTimeZone } from '../../../wasm/time-zone.ts';
+
 import { webCodec } from '../../flow/web-codec.ts';
+import { portableTimeZone } from '../../util/time-zone.ts';
 import { requireApis } from '../web-apis.ts';
 import type { ClientRuntime } from './runtime.ts';
 import { webClock } from './web-clock.ts';

@@ -1,5 +1,5 @@
 /** The connections of a process to the owner of its data directory. */
-import { portableTimeZone } from '../../../wasm/time-zone.ts';
+
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { webClock } from '../../client/remote/web-clock.ts';
 import { dialWebSocket, type WebSocketConstructor } from '../../client/remote/websocket.ts';
@@ -7,6 +7,7 @@ import { resolveTls } from '../../config/tls.ts';
 import type { TlsConfig } from '../../config/tls-config.ts';
 import { webCodec } from '../../flow/web-codec.ts';
 import { amendError, type QuorliteError } from '../../util/error.ts';
+import { portableTimeZone } from '../../util/time-zone.ts';
 import { credentialsOf } from './credentials.ts';
 import { directoryPath } from './directory-path.ts';
 import { directWebSocket } from './find-websocket.ts';

@@ -11,10 +11,10 @@ import {
   type Statement,
 } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { UNKNOWN_ZONE } from '../../../wasm/time-zone.ts';
 import { TOO_MANY_NAMES } from '../../sql/cost.ts';
 import { DATE_FUNCTION, VIEW_WITH_ZONE } from '../../sql/local-time.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { UNKNOWN_ZONE } from '../../util/time-zone.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Column } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';

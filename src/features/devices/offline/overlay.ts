@@ -8,7 +8,6 @@
 
 import type { Engine, EngineHost, ReadFunctions, Writer } from '../../../../wasm/engine.ts';
 import { OverlayPages } from '../../../../wasm/page-store/overlay.ts';
-import { isOutsideUtc } from '../../../../wasm/time-zone.ts';
 import type { NodeLimits } from '../../../config/limits.ts';
 import type {
   DetachedRead,
@@ -27,6 +26,7 @@ import { isDeferred } from '../../../state-machine/sessions/deferral.ts';
 import type { ClusterSettings } from '../../../state-machine/settings/settings.ts';
 import { runToCompletion, TimeSlicer } from '../../../state-machine/time-slicing.ts';
 import { QuorliteError } from '../../../util/error.ts';
+import { isOutsideUtc } from '../../../util/time-zone.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import { SEED_BYTES } from '../../../wire/command.ts';
 import type { LogIndex } from '../../../wire/entry.ts';

@@ -5,7 +5,7 @@ import type { Pointer, SqliteExports } from '../../../../wasm/sqlite/exports.ts'
 import type { Instance } from '../../../../wasm/sqlite/instance.ts';
 import { SQLITE_PLACES } from '../../../../wasm/sqlite/places.ts';
 import { PREVIOUS_PLACES } from '../../../../wasm/sqlite/previous-places.ts';
-import { localOffset } from '../../../../wasm/time-zone.ts';
+import { localOffset } from '../../../util/time-zone.ts';
 import { pointerTo } from './host-functions.ts';
 
 /** The 64-bit counters of a connection. */

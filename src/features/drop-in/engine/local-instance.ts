@@ -7,7 +7,7 @@ import { PAGE_SIZE, type PageStore } from '../../../../wasm/page-store.ts';
 import { WORD } from '../../../../wasm/sqlite/control.ts';
 import type { EngineModules } from '../../../../wasm/sqlite/instance.ts';
 import { LinkedInstance } from '../../../../wasm/sqlite/linked-instance.ts';
-import { isOutsideUtc, OWN_ZONE } from '../../../../wasm/time-zone.ts';
+import { isOutsideUtc, OWN_ZONE } from '../../../util/time-zone.ts';
 import { hasUriKey, keyRefusal } from '../sql-keys.ts';
 import { type Build, startBuild } from './builds.ts';
 import type { FileSystem } from './files.ts';
