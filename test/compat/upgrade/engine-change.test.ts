@@ -2,6 +2,7 @@
 import { cpSync, readFileSync, renameSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
 import { runHere } from '../../support/cli.ts';
 import { CURRENT_VERSION } from '../../support/engine-builds.ts';
 import { Site } from '../../support/restores.ts';
@@ -33,7 +34,8 @@ async function whenSwitched(db: Client): Promise<void> {
 async function expectRebuilt(db: Client): Promise<void> {
   expect(await db.queryValue('PRAGMA integrity_check')).toBe('ok');
   const found = `SELECT id, stored FROM bills INDEXED BY by_expression WHERE ${DAY} = '2023-03-03'`;
-  expect(await db.query(found)).toEqual([{ id: 2, stored: '2023-02-31' }]);
+  // The stored column is computed again, because an index uses a generated column of its table.
+  expect(await db.query(found)).toEqual([{ id: 2, stored: '2023-03-03' }]);
 }
 
 async function expectOldValues(db: Client): Promise<void> {
@@ -45,7 +47,7 @@ async function expectOldValues(db: Client): Promise<void> {
 
 test('the switch keeps values and rebuilds indexes, in every database', async () => {
   const [site] = storedSite();
-  const node = await site.start('databases', undefined, { listen: '127.0.0.1:0' });
+  const node = await site.start('databases');
   await whenSwitched(node.client);
   for (const db of [node.client, node.client.database('tenant')]) {
     await expectOldValues(db);
@@ -53,6 +55,18 @@ test('the switch keeps values and rebuilds indexes, in every database', async ()
   }
   await node.client.execute("UPDATE apps SET name = 'changed' WHERE name = 1");
   expect(await node.client.queryColumn('SELECT * FROM audit')).toEqual(['changed']);
+});
+
+test('the doctor names outdated stored columns without an index, until they are updated', async () => {
+  const site = new Site();
+  const before = await site.start('data', undefined, { engine: loadPreviousEngine() });
+  await before.client.batch(`CREATE TABLE bills (due TEXT, stored AS (${DAY}) STORED);
+    INSERT INTO bills VALUES ('2023-02-31')`);
+  await before.client.databases.fork('main', 'tenant');
+  await before.shutdown();
+  const node = await site.start('data', undefined, { listen: '127.0.0.1:0' });
+  await whenSwitched(node.client);
+  expect(await node.client.queryValue('SELECT stored FROM bills')).toBe('2023-02-31');
 
   async function reportedColumns(): Promise<string[]> {
     const { checks } = JSON.parse((await runHere(['doctor', node.url!, '--json'])).stdout);
