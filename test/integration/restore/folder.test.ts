@@ -11,7 +11,7 @@ import { COMMAND, runHere } from '../../support/cli.ts';
 import { insert, numbers, Site } from '../../support/restores.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 
-test.each(['sqlite', 'sqljs'])(
+test.each(['sqlite', 'sqljs'] as const)(
   'a restore to any index or time has the original hash: %s',
   async (engine) => {
     const site = new Site();
