@@ -6,14 +6,14 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { loadPreviousEngine } from '../../wasm/load/previous-node.ts';
-import { unpackForTest } from '../compat/upgrade/stored-data.ts';
+import { browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { CURRENT_VERSION, IS_ADAPTED } from '../support/engine-builds.ts';
 import { RELEASED_LEVELS, RELEASES } from '../support/released.ts';
 import { writeSiteStorage } from '../support/site-storage.ts';
-import { browserNode } from './browser-kit.ts';
+import { unpackForTest } from '../support/stored-archives.ts';
 
 const VERSION = 'SELECT sqlite_version()';
 const PATIENT = { timeoutMs: 60_000 };

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
+import { type BrowserPlace, type BrowserRuntimeNode, browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
@@ -9,7 +10,6 @@ import { forgetLog, metricOf } from '../support/compact-log.ts';
 import { exportHash, readAll, runWorkload, testRuntime } from '../support/conformance/runtime.ts';
 import { freePorts } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
-import { type BrowserPlace, type BrowserRuntimeNode, browserNode } from './browser-kit.ts';
 import { reference } from './reference.ts';
 
 /** Time for a test that starts a browser several times, on a machine that is busy with others. */

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type BrowserRuntimeNode, browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { type FileServer, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
-import { type BrowserRuntimeNode, browserNode } from './browser-kit.ts';
 
 const ROWS = 1000;
 /** It makes 4 MB of pages from a short log entry. */

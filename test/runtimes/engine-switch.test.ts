@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
+import { browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign, LOAD_PAUSE_MS } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
@@ -15,7 +16,6 @@ import { CURRENT_VERSION, EARLIER_FILE, EARLIER_VERSION, MARK } from '../support
 import { eventually, ProcessCluster, patientClient } from '../support/process-cluster.ts';
 import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
-import { browserNode } from './browser-kit.ts';
 
 const TIMEOUT_MS = 180_000;
 const SERVERS = (['node 24', 'deno', 'bun'] as const).map(serverRuntime);

@@ -4,6 +4,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { PATTERN_LIMITS } from '../../wasm/functions/patterns.ts';
+import { browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
@@ -12,7 +13,6 @@ import { freePorts, patientClient } from '../support/process-cluster.ts';
 import { startProgram } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
-import { browserNode } from './browser-kit.ts';
 
 const OPTIONS = { timeout: 120_000 };
 const FUNCTIONS = 'functions: { twice: (n) => 2 * n }';

@@ -5,6 +5,7 @@
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
+import { browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { forgetLog, metricOf } from '../support/compact-log.ts';
@@ -12,7 +13,6 @@ import { exportHash, runWorkload, type WorkloadResult } from '../support/conform
 import { eventually, ProcessCluster, patientClient } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
-import { browserNode } from './browser-kit.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 120_000;

@@ -6,9 +6,8 @@ import { ask, SECRET } from './access.ts';
  * `/db/NAME/…` reaches a database, `/login/NAME` issues its token, and `/drop/NAME` deletes it.
  * The source needs an export of the object class.
  */
-export function tenantRoutes(module: string): string {
-  return `
-    import { deleteDatabase, forwardToDatabase, issueToken } from ${JSON.stringify(module)};
+export const TENANT_ROUTES: string = `
+    import { deleteDatabase, forwardToDatabase, issueToken } from 'quorlite/worker';
     export default {
       async fetch(request, { QUORLITE, QUORLITE_SECRET_API: secret }) {
         const [, route, name] = new URL(request.url).pathname.split('/');
@@ -18,7 +17,6 @@ export function tenantRoutes(module: string): string {
         return new Response('');
       },
     };`;
-}
 
 export function tenantVariables(): { readonly [name: string]: string } {
   return { QUORLITE_SECRET_API: SECRET };

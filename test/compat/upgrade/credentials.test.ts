@@ -3,10 +3,10 @@ import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { startNode } from '../../../src/exports/index.ts';
-import { callWorker, tenantRoutes, tenantVariables } from '../../support/tenant-worker.ts';
+import { unpackForTest } from '../../support/stored-archives.ts';
+import { callWorker, TENANT_ROUTES, tenantVariables } from '../../support/tenant-worker.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 import { OPENED_AT, shiftClock } from './clock.ts';
-import { unpackForTest } from './stored-data.ts';
 
 const ARCHIVE = '3518af9e-credentials';
 
@@ -52,10 +52,7 @@ test.skipIf(MISSING_WORKERD)(
   async () => {
     const [folder, { kept, deleted }] = unpackForTest<Expected>(ARCHIVE);
     const entry = join(folder, 'worker.js');
-    writeFileSync(
-      entry,
-      `${tenantRoutes('quorlite/worker')} export { QuorliteNode } from 'quorlite/worker';`,
-    );
+    writeFileSync(entry, `${TENANT_ROUTES} export { QuorliteNode } from 'quorlite/worker';`);
     const worker = await WorkerdProcess.create({ entry, variables: tenantVariables });
     onTestFinished(() => worker.destroy());
     cpSync(join(folder, 'objects'), join(worker.folder, 'data'), { recursive: true });

@@ -13,7 +13,7 @@ import {
   Stores,
 } from '../../support/encrypted-folder.ts';
 import { RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
-import { unpackForTest } from './stored-data.ts';
+import { unpackForTest } from '../../support/stored-archives.ts';
 
 interface Expected {
   readonly durable: Rounds;

@@ -6,9 +6,9 @@ import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
 import { runHere } from '../../support/cli.ts';
 import { CURRENT_VERSION } from '../../support/engine-builds.ts';
 import { Site } from '../../support/restores.ts';
+import { unpackForTest } from '../../support/stored-archives.ts';
 import { loadUnpatchedEngine } from '../../support/unpatched-engine.ts';
 import { OPENED_AT, shiftClock } from './clock.ts';
-import { unpackForTest } from './stored-data.ts';
 
 const DAY = "date(due, 'start of day')";
 

@@ -4,8 +4,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { patientClient } from '../../support/process-cluster.ts';
 import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
+import { unpackForTest } from '../../support/stored-archives.ts';
 import type { KilledCluster } from './record/cluster.ts';
-import { clusterOn, SECRET_API, unpackForTest, upgradedClient } from './stored-data.ts';
+import { clusterOn, SECRET_API, upgradedClient } from './stored-data.ts';
 
 const ROWS = 'SELECT * FROM written ORDER BY rowid';
 const REFUSED = "SELECT name FROM sqlite_schema WHERE name = 'refused'";

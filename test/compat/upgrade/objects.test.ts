@@ -9,10 +9,10 @@ import { checkpoint, expectHolds, World } from '../../support/conformance/snapsh
 import { CURRENT_VERSION, IS_ADAPTED } from '../../support/engine-builds.ts';
 import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
 import { releasedModule } from '../../support/released-node.ts';
+import { unpackForTest } from '../../support/stored-archives.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 import { bundleAsInGuide } from '../../support/workerd-recipe.ts';
 import { deployRelease } from './released-worker.ts';
-import { unpackForTest } from './stored-data.ts';
 
 /** Release 0.5, whose SQLite is now the previous engine. */
 const LAST_ON_PREVIOUS_ENGINE = '4ece1772';

@@ -1,6 +1,6 @@
 /** Opens the data that earlier releases wrote, from the archives in `stored`. */
 import { execFile, execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -95,20 +95,6 @@ export async function startOn(
   const { urls, dispose } = await startBuiltCluster([{ dataDir, ...secrets, ...config }]);
   onTestFinished(dispose);
   return [await upgradedClient(urls), urls];
-}
-
-export function unpack(name: string): string {
-  const folder = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
-  const archive = join(import.meta.dirname, 'stored', `${name}.tar.gz`);
-  execFileSync('tar', ['-xzf', archive, '-C', folder]);
-  return folder;
-}
-
-/** Unpacks an archive for the current test, and reads its `expected.json`. */
-export function unpackForTest<Expected>(name: string): [folder: string, expected: Expected] {
-  const folder = unpack(name);
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return [folder, JSON.parse(readFileSync(join(folder, 'expected.json'), 'utf8'))];
 }
 
 /** Restores the backup in `folder`, checks it against the hash that the release recorded, and returns the data directory. */

@@ -17,9 +17,10 @@ import {
 } from '../../support/released.ts';
 import { groupKey } from '../../support/sharing.ts';
 import { SlowLink } from '../../support/slow-link.mjs';
+import { unpackForTest } from '../../support/stored-archives.ts';
 import { OPENED_AT, shiftClock } from './clock.ts';
 import { NEXT_TICKET, SHARED_ITEMS, TASKS, tokenOf } from './device-data.ts';
-import { SECRET_API, unpackForTest } from './stored-data.ts';
+import { SECRET_API } from './stored-data.ts';
 
 const STEPS = 'SELECT title FROM steps ORDER BY rowid';
 const RECORDED_STEPS = ['confirmed', 'sent', 'unsent'];

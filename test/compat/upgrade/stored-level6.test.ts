@@ -7,6 +7,7 @@ import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { NODE_24, runOnce } from '../../support/file-application.ts';
 import { Provider } from '../../support/jwt-provider.ts';
+import { unpack } from '../../support/stored-archives.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 import {
   expectRows,
@@ -15,7 +16,6 @@ import {
   SECRET_API,
   startOn,
   startProcessesOn,
-  unpack,
   upgradedClient,
 } from './stored-data.ts';
 

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { ensureBuilt } from '../../support/build.ts';
-import { expectRows, restoreBackup, startOn, startProcessesOn, unpack } from './stored-data.ts';
+import { unpack } from '../../support/stored-archives.ts';
+import { expectRows, restoreBackup, startOn, startProcessesOn } from './stored-data.ts';
 
 let unpacked: string;
 let folder: string;

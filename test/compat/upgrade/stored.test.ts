@@ -12,6 +12,7 @@ import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { MAIN, patientClient } from '../../support/process-cluster.ts';
 import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
+import { unpack } from '../../support/stored-archives.ts';
 import { expectDatabasesKept } from './databases.ts';
 import {
   expectRows,
@@ -22,7 +23,6 @@ import {
   SECRET_API,
   startOn,
   startProcessesOn,
-  unpack,
 } from './stored-data.ts';
 
 /** The expected content of one data directory. Release 0.1 has only `sql`. */

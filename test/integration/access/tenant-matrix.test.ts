@@ -11,12 +11,12 @@ import { ciOrCampaign } from '../../support/campaign.ts';
 import { Provider } from '../../support/jwt-provider.ts';
 import { patientClient } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
-import { callWorker, tenantRoutes, tenantVariables } from '../../support/tenant-worker.ts';
+import { callWorker, TENANT_ROUTES, tenantVariables } from '../../support/tenant-worker.ts';
 import { bundleWorker, MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 
 function workerSource(jwt: object): string {
   const path = (name: string) => JSON.stringify(join(ROOT, `src/exports/${name}.ts`));
-  return `${tenantRoutes('quorlite/worker')}
+  return `${TENANT_ROUTES}
     import { QuorliteNode as Base } from 'quorlite/worker';
     import { jwks } from ${path('jwt')};
     import { enableLibsql } from ${path('libsql')};

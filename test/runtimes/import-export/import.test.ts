@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { browserNode } from '../../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../../support/build.ts';
 import { NO_CHROMIUM, serveFiles } from '../../support/chromium.ts';
 import { AWKWARD, NO_SQLITE } from '../../support/exports.ts';
@@ -9,7 +10,6 @@ import { expectEqual, fileWith } from '../../support/imports.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 import { quorliteOn, serverRuntime } from '../../support/runtimes.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
-import { browserNode } from '../browser-kit.ts';
 
 const SQL = `PRAGMA encoding = 'UTF-16be'; ${AWKWARD}`;
 const WORKBOOK = readFileSync(

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { browserNode } from '../../../runtimes/browser-kit.ts';
+import { browserNode } from '../../../support/browser-kit.ts';
 import { serveFiles } from '../../../support/chromium.ts';
 import { CHANGED_BY_SWITCH } from '../../../support/engine-builds.ts';
 import { bundleReleaseForBrowsers } from '../../../support/released.ts';

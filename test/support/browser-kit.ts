@@ -5,8 +5,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Client } from '../../src/client/contract.ts';
-import { type BrowserPage, type BrowserProfile, launchProfile } from '../support/chromium.ts';
-import type { RuntimeNode } from '../support/conformance/runtime.ts';
+import { type BrowserPage, type BrowserProfile, launchProfile } from './chromium.ts';
+import type { RuntimeNode } from './conformance/runtime.ts';
 
 /** The storage and thread of a browser node. */
 export interface BrowserPlace {
