@@ -9,7 +9,7 @@ import { FEATURES } from '../features/apply.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
 import type { Logger } from '../platform/logger.ts';
-import type { HeldEngines, PageStorage, StateMachine } from '../state-machine/contract.ts';
+import type { ClusterMachine, HeldEngines, PageStorage } from '../state-machine/contract.ts';
 import { runsInThreads } from '../state-machine/database/engines.ts';
 import type { EntryThread } from '../state-machine/database/offload.ts';
 import { loadStateMachine } from '../state-machine/state-machine.ts';
@@ -41,7 +41,7 @@ export function openMachine(
   options: OpenMachineOptions,
   checkpoint: CheckpointContent | null,
   sliced: boolean,
-): StateMachine {
+): ClusterMachine {
   return runToCompletion(loadMachine(options, checkpoint, sliced));
 }
 
@@ -50,9 +50,9 @@ export function* loadMachine(
   options: OpenMachineOptions,
   checkpoint: CheckpointContent | null,
   sliced: boolean,
-): Sliced<StateMachine> {
+): Sliced<ClusterMachine> {
   const { engine, extraEngines, platform, limits, storage } = options;
-  const machine: StateMachine = yield* loadStateMachine({
+  const machine: ClusterMachine = yield* loadStateMachine({
     engine,
     extraEngines,
     features: FEATURES,

@@ -94,7 +94,7 @@ export class ObserverStore {
   open(): StateMachine {
     const content = this.identity.cluster === 0 ? null : this.#content();
     try {
-      return openMachine(this.#options, content, true);
+      return openMachine(this.#options, content, true).main;
     } finally {
       content?.close();
     }

@@ -112,7 +112,7 @@ describe('a node whose pages do not fit', () => {
       checkpoint: null,
       maxPageBytes: 2 * 1024 * 1024,
       readHost: { wallMs: () => 0, random: () => {}, monotonicMs: () => 0 },
-    });
+    }).main;
     run(machine, 'CREATE TABLE t (x)');
     const blob = new Uint8Array(1_900_000);
     const insert = execute('INSERT INTO t VALUES (?)', [blob]);

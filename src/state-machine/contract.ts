@@ -323,13 +323,8 @@ export interface ClusterMachine {
   close(): void;
 }
 
-/**
- * One database's view of the state machine, with its reads, trials, settings and modules. `openStateMachine` returns the
- * view of `main`, because observers, restores and tools work with one database.
- */
+/** One database's view of the state machine, with its reads, trials, settings and modules. */
 export interface StateMachine extends ClusterMachine {
-  /** The state machine without this view. All views return the same object. */
-  readonly whole: ClusterMachine;
   readonly database: DatabaseRecord;
   /** Whether it is absent. Reads and snapshots then throw `Databases.absence`. Those that are open continue. */
   readonly isDeleted: boolean;

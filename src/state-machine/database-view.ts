@@ -347,10 +347,6 @@ export class DatabaseView extends WholeMachine implements StateMachine {
     this.#state = state;
   }
 
-  get whole(): ClusterMachine {
-    return this.databases.whole;
-  }
-
   get database(): DatabaseRecord {
     return this.#state.record;
   }

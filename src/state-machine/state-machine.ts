@@ -30,9 +30,9 @@ import { OpenDatabases } from './catalog/open-databases.ts';
 import { Checkpoints, freezeState } from './checkpoint.ts';
 import { ClusterState } from './cluster-state.ts';
 import type {
+  ClusterMachine,
   FrozenState,
   OutcomeListener,
-  StateMachine,
   StateMachineOptions,
 } from './contract.ts';
 import { engineOf, findEngine, missingEngine, needsEngine } from './database/engines.ts';
@@ -50,17 +50,17 @@ import { runToCompletion, type Sliced, TimeSlicer } from './time-slicing.ts';
 const NO_SEED = new Uint8Array(0);
 
 /** Opens a state machine, empty or from a checkpoint of any engine. Throws `CORRUPT` for an inconsistent checkpoint. */
-export function openStateMachine(options: StateMachineOptions): StateMachine {
+export function openStateMachine(options: StateMachineOptions): ClusterMachine {
   return runToCompletion(loadStateMachine(options));
 }
 
 /** `openStateMachine` in short steps. To abandon it, throw an error into it. */
-export function* loadStateMachine(options: StateMachineOptions): Sliced<StateMachine> {
+export function* loadStateMachine(options: StateMachineOptions): Sliced<ClusterMachine> {
   const store = openPageStore(options);
   try {
     const core = new ReplicatedStateMachine(options, store);
     yield* core.load(options.checkpoint);
-    return new DatabaseViews(core).get(MAIN_ID)!;
+    return new DatabaseViews(core).whole;
   } catch (error) {
     store.close();
     throw error;
@@ -234,7 +234,7 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
     if (this.hasTenants) this.options.thread?.keepAlive?.();
   }
 
-  skipTo({ index, term, wall, elapsed }: Parameters<StateMachine['skipTo']>[0]): void {
+  skipTo({ index, term, wall, elapsed }: Parameters<ClusterMachine['skipTo']>[0]): void {
     assert(!this.slicer.busy && index > this.index, 'entries are skipped between two entries');
     // A gap before another entry has no date.
     this.cluster.advance(wall || this.cluster.wall, elapsed, index);

@@ -66,7 +66,7 @@ export async function replayed(
     checkpoint: snapshots.open()!.content,
     readHost: { wallMs: Date.now, monotonicMs: Date.now, random: () => {} },
     maxPageBytes: 2 ** 28,
-  });
+  }).main;
   try {
     expect(machine.databases.hash()).toBe(hash);
     for await (const { records } of readLog(store, codec, base)) {

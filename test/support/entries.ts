@@ -115,7 +115,7 @@ export function openTestMachine(options: TestMachineOptions = {}): StateMachine 
     maxOpenDatabases: options.maxOpenDatabases,
     scheduler: options.scheduler,
     thread: options.thread,
-  });
+  }).main;
 }
 
 /** Applies an entry and returns its outcomes. Throws what `apply` reports. */

@@ -357,5 +357,5 @@ export function open(
     checkpoint,
     maxPageBytes: 1024 * 1024 * 1024,
     readHost: { wallMs: () => TEST_WALL, random: (out) => out.fill(7), monotonicMs: () => 0 },
-  });
+  }).main;
 }

@@ -60,7 +60,7 @@ export class RestoringCluster extends ServedCluster {
   restore({ cluster, snapshots }: Copy, paused?: () => Promise<unknown>): Promise<RestoreResult> {
     const { options, session, replica } = this.#leader();
     const place = { ...options, storage: { snapshots } };
-    const machine = openMachine(place, snapshots.open()!.content, false);
+    const machine = openMachine(place, snapshots.open()!.content, false).main;
     const node = {
       session,
       replica,

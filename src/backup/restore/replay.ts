@@ -237,7 +237,7 @@ class Replay {
           () => loading.next(),
           (aborted) => loading.throw(aborted),
         );
-      this.#machine = step.value;
+      this.#machine = step.value.main;
     } finally {
       content.close();
     }

@@ -31,7 +31,7 @@ function openMachine(engine: Engine): StateMachine {
     checkpoint: null,
     maxPageBytes: 2 ** 26,
     readHost,
-  });
+  }).main;
   run(opened, 'CREATE TABLE t (n INTEGER)');
   return opened;
 }

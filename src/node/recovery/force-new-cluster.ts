@@ -141,7 +141,7 @@ function readRemains(options: ClusterRecoveryOptions): Remains {
     const { identity, stateMachine, start } = recover(options, false);
     return {
       identity,
-      stateMachine,
+      stateMachine: stateMachine.main,
       hardState: start.hardState,
       checkpointIndex: start.applied.index,
       entries: start.entries.filter(({ index }) => index > start.applied.index),

@@ -9,7 +9,7 @@ import { randomId } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { RaftStart } from '../../raft/contract.ts';
-import type { HeldEngines, PageStorage, StateMachine } from '../../state-machine/contract.ts';
+import type { ClusterMachine, HeldEngines, PageStorage } from '../../state-machine/contract.ts';
 import {
   engineOf,
   findEngine,
@@ -82,7 +82,7 @@ export interface NodeStorage {
 
 export interface Recovered {
   readonly identity: Identity;
-  readonly stateMachine: StateMachine;
+  readonly stateMachine: ClusterMachine;
   readonly start: RaftStart;
   /** True while the storage holds no membership entry. */
   readonly pristine: boolean;

@@ -52,7 +52,7 @@ export function salvage(
     return {
       identity,
       hardState,
-      stateMachine: openMachine(options, content, false),
+      stateMachine: openMachine(options, content, false).main,
       checkpoint: { index, term },
       entries,
       highestIndex: log.pieces.reduce(

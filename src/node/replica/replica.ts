@@ -13,7 +13,7 @@
 import { measuredClock } from '../../platform/contract.ts';
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
-import type { ClusterMachine, StateMachine } from '../../state-machine/contract.ts';
+import type { ClusterMachine } from '../../state-machine/contract.ts';
 import { checkHistory } from '../../state-machine/history/guards.ts';
 import { needsOwnEntry } from '../../state-machine/validation/own-entry.ts';
 import type { NodeTracing } from '../../tracing/contract.ts';
@@ -98,8 +98,8 @@ export class Replica {
   /** The term that is durable in the log store. */
   #storedTerm: number;
 
-  /** `main` is no option, because the options would keep it in memory after a snapshot has replaced it. */
-  constructor(main: StateMachine, options: ReplicaOptions) {
+  /** `machine` is no option, because the options would keep it in memory after a snapshot has replaced it. */
+  constructor(machine: ClusterMachine, options: ReplicaOptions) {
     this.#options = options;
     this.diskHealth = options.diskHealth;
     this.#trace = options.monitor?.tracing?.mark;
@@ -109,7 +109,7 @@ export class Replica {
     this.#electionHold = new ElectionHold(platform.clock, timing);
     this.#idle = new IdleTime(timing.electionMs);
     this.#measuredMs = measuredClock(platform.clock);
-    this.stateMachine = main.whole;
+    this.stateMachine = machine;
     this.raft = createRaft(options.start);
     this.dates = new VoterDates(platform.clock, this.raft.id, () => this.raft.membership.voters);
     this.#storedTerm = options.start.hardState.term;
@@ -718,9 +718,9 @@ export class Replica {
   }
 
   /** A snapshot has replaced the log and the state machine. */
-  installed(machine: StateMachine, membership: Membership): void {
+  installed(machine: ClusterMachine, membership: Membership): void {
     const { index, term } = machine.applied;
-    this.stateMachine = machine.whole;
+    this.stateMachine = machine;
     this.#idle.reset();
     this.#applyQueue.skip(index);
     this.#applyQueue.paused = false;

@@ -1,7 +1,7 @@
 /** Loads the state of a snapshot while the state that it replaces keeps serving. */
 
 import type { PageBacking } from '../../../wasm/page-store.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ClusterMachine } from '../../state-machine/contract.ts';
 import { runToCompletion, type Sliced } from '../../state-machine/time-slicing.ts';
 import type { CheckpointContent } from '../../storage/contract.ts';
 import { loadMachine, type OpenMachineOptions, openMachine } from '../open-machine.ts';
@@ -22,7 +22,7 @@ export function* loadReplacement(
   options: OpenMachineOptions,
   snapshot: CheckpointContent,
   old: Predecessor,
-): Sliced<StateMachine> {
+): Sliced<ClusterMachine> {
   const { storage, limits } = options;
   if (limits.pageCacheBytes === 0 || storage.openPages === undefined) {
     old.close();

@@ -3,7 +3,7 @@
  * one atomic switch, and then the state machine is reopened (rules S2 to S5, S11).
  */
 
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ClusterMachine } from '../../state-machine/contract.ts';
 import type { Sliced } from '../../state-machine/time-slicing.ts';
 import type { SnapshotReceiver } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
@@ -180,7 +180,7 @@ export class SnapshotInstaller {
   *#replaceState(membership: Membership): Sliced<void> {
     const { replica, options, localTransactions } = this.#node;
     const { content } = must(options.storage.snapshots.open(), 'the installed checkpoint opens');
-    let machine: StateMachine;
+    let machine: ClusterMachine;
     try {
       machine = yield* loadReplacement(options, content, {
         close() {

@@ -34,6 +34,7 @@ import { runBatch } from './batch.ts';
 import { Budgets, LOOP_STEPS } from './budgets.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import {
+  ApplyThreadRequired,
   damageError,
   FreshRunRequired,
   isCrash,
@@ -41,7 +42,6 @@ import {
   PartFailed,
   publicError,
   RestartRequired,
-  ThreadRequired,
 } from './errors.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
 import { LONG_FUEL_PER_STEP } from './fuel.ts';
@@ -185,7 +185,7 @@ export class Database {
         if (admission.calls > 0) yield* this.#runCommands(admission);
         return this.#endEntry();
       }
-      if (context.mayOffload && this.#needsThread(admission)) throw new ThreadRequired();
+      if (context.mayOffload && this.#needsThread(admission)) throw new ApplyThreadRequired();
 
       const lone = loneStatement(context, admission);
       if (lone !== null && this.#needsFreshRun(lone)) throw new FreshRunRequired();
@@ -307,7 +307,7 @@ export class Database {
   #prepareOptimize(): void {
     // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
     const mayBlock = this.store.pageCount > VACUUM_PAGES;
-    if (mayBlock && this.context.mayOffload) throw new ThreadRequired();
+    if (mayBlock && this.context.mayOffload) throw new ApplyThreadRequired();
     // It depends on the connection's history, so every replica clears that first.
     this.#transaction.forgetSchema();
   }
@@ -623,7 +623,7 @@ export class Database {
 
     // A soft limit decides nothing. The next attempt is the canonical one.
     if (isLimit(error) && !canonical) {
-      if (this.context.mayOffload) throw new ThreadRequired();
+      if (this.context.mayOffload) throw new ApplyThreadRequired();
       transaction.stats.canonicalRuns++;
       // In an ordinary run, that attempt could run out of fuel, and a third would follow.
       if (this.#admission!.runs === 1 && this.#mayRestartFresh) throw new FreshRunRequired();

@@ -20,8 +20,8 @@ export class CannotApply extends Error {
 export abstract class RestartRequired extends Error {}
 
 /** The entry would block the event loop for too long, and a thread is available. */
-export class ThreadRequired extends RestartRequired {
-  override readonly name = 'ThreadRequired';
+export class ApplyThreadRequired extends RestartRequired {
+  override readonly name = 'ApplyThreadRequired';
 }
 
 /** The entry needs a new instance, on which fuel and damage have the same effect on every replica. */

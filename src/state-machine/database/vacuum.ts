@@ -14,7 +14,7 @@ import { deferred } from '../sessions/deferral.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { withDoubleQuotes } from './double-quotes.ts';
 import type { EntryTransaction } from './entry-transaction.ts';
-import { isCrash, isLimit, publicError, ThreadRequired } from './errors.ts';
+import { ApplyThreadRequired, isCrash, isLimit, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
 
 /**
@@ -51,7 +51,7 @@ export function runVacuum(job: VacuumJob): boolean {
     admission.outcomes[0] = { ok: false, index, error: deferred(limit) };
     return false;
   }
-  if (mayOffload && store.pageCount > VACUUM_PAGES) throw new ThreadRequired();
+  if (mayOffload && store.pageCount > VACUUM_PAGES) throw new ApplyThreadRequired();
   admission.outcomes[0] = vacuum(job);
   return true;
 }

@@ -28,7 +28,7 @@ beforeEach(() => {
     checkpoint: null,
     maxPageBytes: 64 * 1024 * 1024,
     readHost: movingHost(),
-  });
+  }).main;
   run(machine, 'CREATE TABLE t (x TEXT, n INT)');
   run(machine, "INSERT INTO t VALUES ('one', 1)");
 });
@@ -203,7 +203,7 @@ describe('a reader instance that crashes', () => {
       checkpoint: null,
       maxPageBytes: 64 * 1024 * 1024,
       readHost: movingHost(),
-    });
+    }).main;
     expect(machine.readNow(read('SELECT 1'))?.rows).toEqual([[1]]);
     expect(machine.stats()['readerCrashes']).toBe(1);
   });

@@ -111,7 +111,7 @@ export class LiveReplica {
       functions: { local: () => 1 },
       readHost: { wallMs: () => 1e12, random: (out) => out.fill(7), monotonicMs: engine.now },
       scheduler: { now: apply.now, soon: (run) => void this.slices.push(run) },
-    });
+    }).main;
   }
 
   get machine(): StateMachine {

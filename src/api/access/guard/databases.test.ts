@@ -19,7 +19,7 @@ test('a token lists its databases between the slices of an entry', () => {
     expiresAt: null,
   };
   const access = new DatabaseAccess(
-    { inside: { replica: { stateMachine: stateMachine.whole } } } as NodeService,
+    { inside: { replica: { stateMachine } } } as unknown as NodeService,
     holder,
   );
   const before = access.list([]);
