@@ -45,9 +45,10 @@ export async function checkAddedDefaults(
       if (version >= CONVERTS_NUMBERS && (await versionOf(evaluate)) >= CONVERTS_NUMBERS) continue;
       if (!(await hasRowWithout(at, pages, table, root))) continue;
       const name = quotedName(unquoted(column[0]!.text));
+      // A drop-in driver replaces the hint, so the message has the remedy.
       throw badRequest(
-        `older rows of table ${table} have no value in ${name}, and versions of SQLite read its default ${number} differently`,
-        `nothing was imported; store the values with the SQLite that has written the file: UPDATE ${quotedName(table)} SET ${name} = ${name}`,
+        `older rows of table ${table} have no value in ${name}, and versions of SQLite read its default ${number} differently; with the SQLite that has written the file, run: UPDATE ${quotedName(table)} SET ${name} = ${name}`,
+        'nothing was imported',
       );
     }
   }
