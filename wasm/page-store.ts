@@ -29,7 +29,7 @@ export interface PageStore {
   /** Page count in the open transaction. */
   readonly pendingPageCount: number;
   /** Size of all page versions, in memory or not: current, pinned and pending ones. */
-  readonly bytesHeld: number;
+  readonly occupiedBytes: number;
   /**
    * Set once the backing has failed or lost a page. Every later access to it throws this error, so
    * the node must stop.

@@ -3,8 +3,8 @@
 import type { QueryRequest, QueryResult } from '../node/contract.ts';
 import { ADMIN } from '../node/pools.ts';
 import { thrownBy } from './access/guard/guard.ts';
+import { chargeRows } from './charged-response.ts';
 import type { Call } from './context.ts';
-import { holdRows } from './held-response.ts';
 import { untilDone } from './responses.ts';
 
 /** Mutates `request`. Rejects with the node's error. */
@@ -23,7 +23,7 @@ export function readOnce(
         error ??
         (request.call || call.claim.owner === ADMIN
           ? null
-          : thrownBy(() => holdRows(call, result!.rows)));
+          : thrownBy(() => chargeRows(call, result!.rows)));
       if (failure !== null) reject(failure);
       else resolve(result!);
     }),

@@ -26,10 +26,10 @@ import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
 import { bearerToken } from './access/credentials/bearer.ts';
 import { payerOf } from './access/pools.ts';
+import { chargedResponse } from './charged-response.ts';
 import type { ApiContext, Call, RequestEnvironment } from './context.ts';
 import { resolveName } from './database-name.ts';
 import { wantsFailover } from './failover.ts';
-import { heldResponse } from './held-response.ts';
 import { type ApiRequest, type ApiResponse, BufferedResponse, toResponse } from './http-types.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
 import { HRANA, HRANA_1_FIELDS, hranaRefusal, loaderOf } from './protocols.ts';
@@ -63,7 +63,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
     let origin: string | null = null;
     let response: ApiResponse;
     let reachedHandler = false;
-    let isHeld = false;
+    let isCharged = false;
     let refusalOf = refuse;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
@@ -110,8 +110,8 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
         response = await route.handle(call);
       }
       if (outlivesHandler(call, response)) {
-        response = heldResponse(call, response, served.environment?.outgoing);
-        isHeld = true;
+        response = chargedResponse(call, response, served.environment?.outgoing);
+        isCharged = true;
       }
     } catch (thrown) {
       call?.claim.close();
@@ -127,7 +127,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
         eventSourceRetry(request.method, request.headers.get('accept'), error);
       if (retry) response = new BufferedResponse(retry.body, retry.headers);
     }
-    if (!isHeld) call?.claim.close();
+    if (!isCharged) call?.claim.close();
     if (origin !== null) {
       response = toResponse(response);
       corsHeaders(response.headers, origin);

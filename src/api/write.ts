@@ -10,8 +10,8 @@ import { type Operation, operationCode, writeOperation } from '../wire/operation
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import { anonymousFlag } from '../wire/sender.ts';
 import { tablesOf } from './access/guard/writes.ts';
+import { chargeRows } from './charged-response.ts';
 import type { Call } from './context.ts';
-import { holdRows } from './held-response.ts';
 import { isLongBody } from './json/body.ts';
 import {
   encodeLongTexts,
@@ -68,7 +68,7 @@ export async function write<T extends OperationResult['type']>(
     );
   }
   if (call.claim.owner !== ADMIN)
-    for (const { rows } of tablesOf(result)) holdRows(call, rows, 'applied');
+    for (const { rows } of tablesOf(result)) chargeRows(call, rows, 'applied');
   return { index, result: result as OperationResult & { readonly type: T } };
 }
 

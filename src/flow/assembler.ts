@@ -50,7 +50,7 @@ export interface Block {
 export class Assembler {
   expectedBytes = 0;
   /** The size of the buffers of incomplete messages. */
-  heldBytes = 0;
+  bufferedBytes = 0;
   /** Whether a message has resumed after an earlier connection. */
   hasResumed = false;
   readonly #options: AssemblerOptions;
@@ -58,7 +58,7 @@ export class Assembler {
   readonly #lanes = new Map<number, Incoming>();
 
   /**
-   * `reserve` is called when `heldBytes` changes, before memory is allocated. It may throw. Without it, a message gets its
+   * `reserve` is called when `bufferedBytes` changes, before memory is allocated. It may throw. Without it, a message gets its
    * whole buffer immediately.
    */
   constructor(options: AssemblerOptions, reserve: (() => void) | undefined) {
@@ -125,7 +125,7 @@ export class Assembler {
     this.#lanes.delete(lane);
     this.#options.partials?.remove(message);
     this.expectedBytes -= message.length;
-    this.heldBytes -= message.bytes.length;
+    this.bufferedBytes -= message.bytes.length;
     this.#reserve?.();
   }
 
@@ -136,7 +136,7 @@ export class Assembler {
     }
     this.#lanes.clear();
     this.expectedBytes = 0;
-    this.heldBytes = 0;
+    this.bufferedBytes = 0;
   }
 
   #begin(lane: number, id: number, length: number): Incoming {
@@ -164,7 +164,7 @@ export class Assembler {
   #grow(message: Incoming, minBytes: number): void {
     const { bytes, length } = message;
     const capacity = Math.min(length, Math.max(minBytes, 2 * bytes.length));
-    this.heldBytes += capacity - bytes.length;
+    this.bufferedBytes += capacity - bytes.length;
     this.#reserve?.();
     message.bytes = new Uint8Array(capacity);
     message.bytes.set(bytes);

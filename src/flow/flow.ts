@@ -49,7 +49,7 @@ export class Flow {
   #peerRate = 0;
   #lastMark = 0;
   #isAckScheduled = false;
-  #isHeld = false;
+  #isPaused = false;
   #isClosed = false;
 
   /** Call it only when the peer is known to support the layer. */
@@ -90,9 +90,9 @@ export class Flow {
   }
 
   /** Backpressure: without acknowledgements, the peer soon sends only urgent messages. */
-  hold(isHeld: boolean): void {
-    this.#isHeld = isHeld;
-    if (!isHeld) this.#acknowledge(this.#lastMark);
+  hold(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    if (!isPaused) this.#acknowledge(this.#lastMark);
   }
 
   /** Calls `done` when all received messages have been delivered. */
@@ -176,7 +176,7 @@ export class Flow {
     this.#stallTimer ??= runtime.timers.after(STALL_MS, () => {
       this.#stallTimer = null;
       if (this.#assembler.expectedBytes === 0) return;
-      if (this.#receivedAt > seen || this.#isHeld) this.#watchStall();
+      if (this.#receivedAt > seen || this.#isPaused) this.#watchStall();
       else events.failed(new QuorliteError('TIMEOUT', `an upload stalled for ${STALL_MS} ms`));
     });
   }
@@ -215,7 +215,7 @@ export class Flow {
   }
 
   #reserve(): void {
-    this.#options.events.reserve?.(this.#assembler.heldBytes + this.#inboxBytes);
+    this.#options.events.reserve?.(this.#assembler.bufferedBytes + this.#inboxBytes);
   }
 
   /** One acknowledgement covers the marks of an event-loop tick. */
@@ -226,7 +226,7 @@ export class Flow {
     const { runtime, link } = this.#options;
     runtime.timers.soon(() => {
       this.#isAckScheduled = false;
-      if (this.#isClosed || this.#isHeld) return;
+      if (this.#isClosed || this.#isPaused) return;
       const ms = Math.round(runtime.monotonicMs() - this.#startedAt);
       link.send(encodeFlowMessage(FlowMessage.ack, [this.#lastMark, ms]));
     });

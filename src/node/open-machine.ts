@@ -9,7 +9,7 @@ import { FEATURES } from '../features/apply.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
 import type { Logger } from '../platform/logger.ts';
-import type { ClusterMachine, HeldEngines, PageStorage } from '../state-machine/contract.ts';
+import type { AvailableEngines, ClusterMachine, PageStorage } from '../state-machine/contract.ts';
 import { runsInThreads } from '../state-machine/database/engines.ts';
 import type { EntryThread } from '../state-machine/database/offload.ts';
 import { loadStateMachine } from '../state-machine/state-machine.ts';
@@ -17,7 +17,7 @@ import { runToCompletion, type Sliced } from '../state-machine/time-slicing.ts';
 import type { CheckpointContent, SnapshotStore } from '../storage/contract.ts';
 import type { OpenApplyThread } from './replica/apply-thread.ts';
 
-export interface OpenMachineOptions extends HeldEngines {
+export interface OpenMachineOptions extends AvailableEngines {
   readonly functions?: ReadFunctions | undefined;
   readonly platform: Platform;
   readonly limits: NodeLimits;

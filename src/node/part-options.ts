@@ -7,7 +7,7 @@ import type { ReadFunctions } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../platform/logger.ts';
-import type { HeldEngines } from '../state-machine/contract.ts';
+import type { AvailableEngines } from '../state-machine/contract.ts';
 import type { Transport } from '../transport/contract.ts';
 import type { Probes } from './metrics/monitor.ts';
 import type { OpenThreads } from './reads/thread-pool.ts';
@@ -21,7 +21,7 @@ export interface TrialJournal {
   end(id: number): void;
 }
 
-export interface PartOptions extends HeldEngines {
+export interface PartOptions extends AvailableEngines {
   /** In a browser, adds the engine of earlier releases to `extraEngines`. Rejects with `NOT_READY`. */
   readonly downloadPrevious?: (() => Promise<void>) | undefined;
   readonly node: number;

@@ -109,7 +109,7 @@ export class SharedPool {
 export class Claim implements Payer {
   readonly owner: string;
   readonly database: ShareKey;
-  #held: Map<SharedPool, number> | null = null;
+  #charged: Map<SharedPool, number> | null = null;
   #isClosed = false;
 
   constructor({ owner, database }: Payer) {
@@ -118,7 +118,7 @@ export class Claim implements Payer {
   }
 
   of(pool: SharedPool): number {
-    return this.#held?.get(pool) ?? 0;
+    return this.#charged?.get(pool) ?? 0;
   }
 
   /** Throws `RATE_LIMITED` or `OVERLOADED`, and then holds no more than before. */
@@ -137,13 +137,13 @@ export class Claim implements Payer {
     const change = amount - this.of(pool);
     if (change === 0 || this.#isClosed) return;
     pool.charge(this, change);
-    (this.#held ??= new Map()).set(pool, amount);
+    (this.#charged ??= new Map()).set(pool, amount);
   }
 
   /** Releases everything. Work that finishes later is not charged, so it cannot leak a charge. */
   close(): void {
-    for (const [pool, amount] of this.#held ?? []) pool.charge(this, -amount);
-    this.#held = null;
+    for (const [pool, amount] of this.#charged ?? []) pool.charge(this, -amount);
+    this.#charged = null;
     this.#isClosed = true;
   }
 }

@@ -27,7 +27,7 @@ beforeEach(() => {
     admits: () => true,
     platform: { clock: { monotonicMs }, timers: { soon } } as unknown as Platform,
     machine,
-    isHeld: false,
+    isPaused: false,
     get baseIndex() {
       return machine.applied.index;
     },

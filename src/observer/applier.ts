@@ -15,7 +15,7 @@ export interface ApplierDeps {
   readonly platform: Platform;
   readonly machine: StateMachine;
   /** True while the observer is stopped or receiving a snapshot. */
-  readonly isHeld: boolean;
+  readonly isPaused: boolean;
   /** The index that the next feed's first entry must follow. */
   readonly baseIndex: LogIndex;
   /** Called before each entry. Returning false drops it and stops the slice. */
@@ -94,7 +94,7 @@ export class Applier {
   }
 
   get #mayApply(): boolean {
-    return this.#entries.length > 0 && this.#current === null && !this.#deps.isHeld;
+    return this.#entries.length > 0 && this.#current === null && !this.#deps.isPaused;
   }
 
   #slice(): void {

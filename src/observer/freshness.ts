@@ -24,7 +24,7 @@ type Passed<R> = (error: QuorliteError | null, request: R | null) => void;
 export class Freshness {
   readonly #options: FreshnessOptions;
   /** Reads that wait for the observer to catch up after its start, by the function that releases them. */
-  readonly #held = new Map<() => void, FreshRequest>();
+  readonly #waiting = new Map<() => void, FreshRequest>();
   /** Callbacks that wait for the cluster's position. */
   readonly #asked = new Set<(position: FeedPosition | null) => void>();
 
@@ -44,12 +44,12 @@ export class Freshness {
       pass(lastError, null);
       return () => {};
     }
-    const heldMs = this.#heldMs(request);
-    if (heldMs <= 0) return this.#catchUp(request, seen, pass);
+    const waitMs = this.#waitMs(request);
+    if (waitMs <= 0) return this.#catchUp(request, seen, pass);
     let stop: () => void = () => {};
     // A read of stored data waits for at most half of its timeout.
-    const share = heldMs === Infinity ? 1 : 0.5;
-    const elapsedMs = this.#positionMs - heldMs;
+    const share = waitMs === Infinity ? 1 : 0.5;
+    const elapsedMs = this.#positionMs - waitMs;
     const idleMs = (): number =>
       Math.min(
         this.#positionMs - elapsedMs,
@@ -57,17 +57,17 @@ export class Freshness {
       );
     const stopTimer = observer.download.timeout(idleMs, share * hardLimitMs(request), () => {
       if (observer.hasData) return release();
-      this.#held.delete(release);
+      this.#waiting.delete(release);
       pass(this.#noData(), null);
     });
     const release = (): void => {
-      this.#held.delete(release);
+      this.#waiting.delete(release);
       stopTimer();
       stop = this.#catchUp(request, seen, pass);
     };
-    this.#held.set(release, request);
+    this.#waiting.set(release, request);
     return () => {
-      this.#held.delete(release);
+      this.#waiting.delete(release);
       stopTimer();
       stop();
     };
@@ -92,7 +92,7 @@ export class Freshness {
   }
 
   /** How much longer a read waits for the observer to catch up after its start, in milliseconds. */
-  #heldMs({ consistency }: FreshRequest): number {
+  #waitMs({ consistency }: FreshRequest): number {
     const { catchUp, feeders, download, login } = this.#options.observer;
     if (!login.mayRead) return Infinity;
     if (catchUp.isDone) return 0;
@@ -212,12 +212,12 @@ export class Freshness {
 
   changed(): void {
     if (!this.#options.observer.hasData) return;
-    for (const [release, request] of this.#held) if (this.#heldMs(request) <= 0) release();
+    for (const [release, request] of this.#waiting) if (this.#waitMs(request) <= 0) release();
   }
 
   /** Releases all waiting reads to the gate, which rejects them with the reason. */
   close(): void {
-    for (const release of [...this.#held.keys()]) release();
+    for (const release of [...this.#waiting.keys()]) release();
     for (const onPosition of [...this.#asked]) onPosition(null);
   }
 }

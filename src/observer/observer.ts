@@ -341,7 +341,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     return this.#resync.incoming?.index ?? this.machine.applied.index;
   }
 
-  get isHeld(): boolean {
+  get isPaused(): boolean {
     return this.#stopped || this.#resync.incoming !== null;
   }
 

@@ -15,7 +15,7 @@ interface PendingWrite {
   upTo: LogIndex;
   term: Term;
   done: boolean;
-  readonly held: Message[];
+  readonly unsent: Message[];
 }
 
 export interface Completion {
@@ -33,14 +33,14 @@ export interface Completion {
 export class WriteQueue {
   #next = 1;
   #pending: PendingWrite[] = [];
-  #held: Message[] = [];
+  #unsent: Message[] = [];
 
   /** Holds `message` until the core's current state is durable. */
   hold(message: Message): void {
-    const { length } = this.#held;
-    if (length > 0 && supersedes(message, this.#held[length - 1]!))
-      this.#held[length - 1] = message;
-    else this.#held.push(message);
+    const { length } = this.#unsent;
+    if (length > 0 && supersedes(message, this.#unsent[length - 1]!))
+      this.#unsent[length - 1] = message;
+    else this.#unsent.push(message);
   }
 
   /**
@@ -49,8 +49,8 @@ export class WriteQueue {
    */
   begin(upTo: LogIndex, term: Term): number {
     const token = this.#next++;
-    this.#pending.push({ token, upTo, term, done: false, held: this.#held });
-    this.#held = [];
+    this.#pending.push({ token, upTo, term, done: false, unsent: this.#unsent });
+    this.#unsent = [];
     return token;
   }
 
@@ -63,16 +63,16 @@ export class WriteQueue {
    * Attaches held messages to the newest pending write. If there is none, returns them for sending.
    */
   settle(): Message[] {
-    const held = this.#held;
-    if (held.length === 0) return held;
-    this.#held = [];
+    const unsent = this.#unsent;
+    if (unsent.length === 0) return unsent;
+    this.#unsent = [];
     const newest = this.#pending[this.#pending.length - 1];
-    if (newest === undefined) return held;
-    for (const message of held) {
+    if (newest === undefined) return unsent;
+    for (const message of unsent) {
       // A hung disk would otherwise collect one acknowledgement per heartbeat.
-      if (newest.held.length >= MAX_REPEATED && supersedes(message, newest.held.at(-1)!))
-        newest.held.pop();
-      newest.held.push(message);
+      if (newest.unsent.length >= MAX_REPEATED && supersedes(message, newest.unsent.at(-1)!))
+        newest.unsent.pop();
+      newest.unsent.push(message);
     }
     return [];
   }
@@ -98,7 +98,7 @@ export class WriteQueue {
     const messages: Message[] = [];
     while (this.#pending.length > 0 && this.#pending[0]!.done) {
       last = this.#pending.shift()!;
-      for (const message of last.held) messages.push(message);
+      for (const message of last.unsent) messages.push(message);
     }
     return last === null ? null : { upTo: last.upTo, term: last.term, messages };
   }

@@ -1,7 +1,7 @@
 /** Adds the SQLite build of earlier releases to a node's engines (decision 0050). */
 import type { Engine } from '../../wasm/engine.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
-import type { HeldEngines } from '../state-machine/contract.ts';
+import type { AvailableEngines } from '../state-machine/contract.ts';
 
 export type EngineConfig = Pick<ResolvedConfig, 'engine' | 'extraEngines'>;
 
@@ -11,8 +11,8 @@ export function includesPrevious({ engine, extraEngines }: EngineConfig): boolea
 }
 
 export function withPrevious(
-  { engine, extraEngines = [] }: HeldEngines,
+  { engine, extraEngines = [] }: AvailableEngines,
   previous: Engine,
-): HeldEngines {
+): AvailableEngines {
   return { engine, extraEngines: [...extraEngines, previous] };
 }

@@ -48,13 +48,13 @@ import type { StateModule } from './state-module.ts';
 import type { ApplyScheduler } from './time-slicing.ts';
 
 /** The SQL engines of a node. The log decides which one is in force. */
-export interface HeldEngines {
+export interface AvailableEngines {
   /** The engine of a new cluster. It also serves reads while the node lacks the engine in force. */
   readonly engine: Engine;
   readonly extraEngines?: readonly Engine[] | undefined;
 }
 
-export interface StateMachineOptions extends HeldEngines {
+export interface StateMachineOptions extends AvailableEngines {
   readonly features: Features;
   /** The newest checkpoint, or null to start empty. It is read during `open` and may be closed afterwards. */
   readonly checkpoint: CheckpointContent | null;
@@ -107,8 +107,8 @@ export interface ReadRequest {
   readonly compileMode?: CompileMode | undefined;
   /** The time zone of `'localtime'`, as in `util/time-zone.ts`. Default: UTC. */
   readonly timeZone?: string | undefined;
-  /** It throws `heldError` while the database is held. */
-  readonly respectsHold?: boolean | undefined;
+  /** It throws `indexCheckError` while the database is held. */
+  readonly awaitsIndexCheck?: boolean | undefined;
   /** Whether a thread that compiles the statement also reports what `tablesRead` would return. */
   readonly tables?: boolean | undefined;
   /** `readNow` calls it before it returns rows, if it knows all pages that they depend on. See `PageTrace`. */
@@ -210,7 +210,7 @@ export type ReadableState = Pick<
   | 'callsLocalFunction'
   | 'stats'
 > &
-  Partial<Pick<StateMachine, 'onCommittedPages' | 'engineName' | 'isHeld'>>;
+  Partial<Pick<StateMachine, 'onCommittedPages' | 'engineName' | 'awaitsIndexCheck'>>;
 
 /** The databases of a state machine. */
 export interface Databases {
@@ -238,8 +238,8 @@ export interface Databases {
   /** Also finds a database that has moved away or is incoming. */
   recordOf(database: DatabaseId | string): DatabaseRecord | undefined;
   infoOf(record: DatabaseRecord): DatabaseInfo;
-  /** The held databases that this replica has been asked about, so that calls may be waiting for them. */
-  readonly held: readonly DatabaseId[];
+  /** The databases that await the check of their indexes, and that this replica has been asked about, so that calls may be waiting for them. */
+  readonly awaitingIndexCheck: readonly DatabaseId[];
   /** False for a database that this replica has not created yet. */
   isDeleted(id: DatabaseId): boolean;
   find(name: string): StateMachine | undefined;
@@ -329,7 +329,7 @@ export interface StateMachine extends ClusterMachine {
   /** Whether it is absent. Reads and snapshots then throw `Databases.absence`. Those that are open continue. */
   readonly isDeleted: boolean;
   /** Whether its SQL must wait, because another engine may have built one of its indexes. Maintenance is exempt. */
-  readonly isHeld: boolean;
+  readonly awaitsIndexCheck: boolean;
   /** Whether the last entry with SQL had to open this database. */
   readonly wasCold: boolean;
   /** Hash of the pages, from feature level 2 on also of settings and modules: equal on replicas that applied the same entries. */

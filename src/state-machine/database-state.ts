@@ -64,7 +64,7 @@ export interface DatabaseHost {
   readonly slicer: TimeSlicer;
   readonly open: OpenDatabases;
   /** The databases that this replica has found to be held. Some may have been released since. */
-  readonly held: Set<DatabaseState>;
+  readonly awaitingIndexCheck: Set<DatabaseState>;
   readonly engine: Engine;
   /** The last applied entry. */
   readonly index: LogIndex;
@@ -140,15 +140,15 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
     const refusal = readOnly ?? this.#host.steps.refuseOperation(this, code);
     // The pages of a commit are already computed.
     const usesIndexes = runsSql(code) && code !== Op.pages && !isMaintenance;
-    return refusal ?? (usesIndexes && this.isHeld ? postponed() : undefined);
+    return refusal ?? (usesIndexes && this.awaitsIndexCheck ? postponed() : undefined);
   }
 
-  /** See `StateMachine.isHeld`. */
-  get isHeld(): boolean {
-    const { steps, held } = this.#host;
-    const isHeld = !this.isAbsent && steps.holdsSql(this);
-    if (isHeld) held.add(this);
-    return isHeld;
+  /** See `StateMachine.awaitsIndexCheck`. */
+  get awaitsIndexCheck(): boolean {
+    const { steps, awaitingIndexCheck } = this.#host;
+    const awaitsIndexCheck = !this.isAbsent && steps.holdsSql(this);
+    if (awaitsIndexCheck) awaitingIndexCheck.add(this);
+    return awaitsIndexCheck;
   }
 
   checkKey(key: IdempotencyKey): void {

@@ -45,7 +45,7 @@ import { Trial, type TrialEnd, type TrialRequest } from './database/trial.ts';
 import type { TrialThreads } from './database/trial-threads.ts';
 import type { DatabaseHost, DatabaseState } from './database-state.ts';
 import type { Features } from './features.ts';
-import { heldError } from './held.ts';
+import { indexCheckError } from './index-check-error.ts';
 import { type DatabaseRecord, DRAFT, infoOf } from './modules/databases.ts';
 import type { Modules } from './modules/dispatch.ts';
 import { stagedCommit } from './pages/staged.ts';
@@ -123,8 +123,8 @@ export class DatabaseViews implements Databases {
   }
 
   get oldPageBytes(): number {
-    const { bytesHeld, pageCount, pageSize } = this.#core.store;
-    return bytesHeld - pageCount * pageSize;
+    const { occupiedBytes, pageCount, pageSize } = this.#core.store;
+    return occupiedBytes - pageCount * pageSize;
   }
 
   get hasPageTables(): boolean {
@@ -139,10 +139,11 @@ export class DatabaseViews implements Databases {
     return this.#core.catalog.changedIds;
   }
 
-  get held(): readonly DatabaseId[] {
-    const { held } = this.#core;
-    for (const state of held) if (!state.isHeld) held.delete(state);
-    return Array.from(held, ({ record }) => record.id);
+  get awaitingIndexCheck(): readonly DatabaseId[] {
+    const { awaitingIndexCheck } = this.#core;
+    for (const state of awaitingIndexCheck)
+      if (!state.awaitsIndexCheck) awaitingIndexCheck.delete(state);
+    return Array.from(awaitingIndexCheck, ({ record }) => record.id);
   }
 
   get applying(): DatabaseId {
@@ -359,12 +360,12 @@ export class DatabaseView extends WholeMachine implements StateMachine {
     return this.#state.isAbsent;
   }
 
-  get isHeld(): boolean {
-    return this.#state.isHeld;
+  get awaitsIndexCheck(): boolean {
+    return this.#state.awaitsIndexCheck;
   }
 
-  #readsFor({ respectsHold }: ReadRequest): Reads {
-    if (respectsHold && this.isHeld) throw heldError();
+  #readsFor({ awaitsIndexCheck }: ReadRequest): Reads {
+    if (awaitsIndexCheck && this.awaitsIndexCheck) throw indexCheckError();
     return this.#state.reads;
   }
 

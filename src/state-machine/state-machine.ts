@@ -78,7 +78,7 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
   readonly store: ReturnType<typeof openPageStore>;
   readonly catalog: Catalog;
   readonly open: OpenDatabases;
-  readonly held = new Set<DatabaseState>();
+  readonly awaitingIndexCheck = new Set<DatabaseState>();
   readonly admission = new Admission(this.cluster);
   steps!: StepChain;
   checkpoints!: Checkpoints;

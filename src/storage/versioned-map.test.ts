@@ -122,7 +122,7 @@ describe('VersionedMap', () => {
       fork.release();
     }
     expect(map.size).toBe(100);
-    expect(map.heldCells()).toBeLessThan(600);
+    expect(map.retainedCells()).toBeLessThan(600);
     expect(map.dirtyCount(0)).toBeLessThan(600);
   });
 
@@ -136,10 +136,10 @@ describe('VersionedMap', () => {
     newer.release();
     for (let i = 0; i < 50; i++) map.set('other', i);
     expect(older.get('k7')).toBe(0);
-    expect(map.heldCells()).toBe(101);
+    expect(map.retainedCells()).toBe(101);
     older.release();
     for (let i = 0; i < 50; i++) map.set('other', i);
-    expect(map.heldCells()).toBe(51);
+    expect(map.retainedCells()).toBe(51);
   });
 
   it('dirtySince throws for a forgotten mark', () => {

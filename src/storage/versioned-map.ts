@@ -44,7 +44,7 @@ interface Cell<V> {
 interface Holder<K> {
   readonly epoch: number;
   /** Keys that retain an older cell for this fork and no newer one. */
-  readonly held: K[];
+  readonly retained: K[];
 }
 
 /** Keys whose chains may contain obsolete cells. */
@@ -54,7 +54,7 @@ interface Garbage<K> {
    * True if the keys come from a released fork. Another fork that sees their older cells inherits
    * them.
    */
-  readonly held: boolean;
+  readonly retained: boolean;
 }
 
 /** Keys written in one epoch. */
@@ -131,7 +131,7 @@ export class VersionedMap<K extends string | number, V> {
   /** Freezes the map as it is now, in O(1). */
   fork(): Fork<K, V> {
     const mark = this.mark();
-    const holder: Holder<K> = { epoch: mark, held: [] };
+    const holder: Holder<K> = { epoch: mark, retained: [] };
     this.#holders.push(holder);
     let asked: Mark = 0;
     let open = true;
@@ -173,7 +173,7 @@ export class VersionedMap<K extends string | number, V> {
    * Counts all cells, including old versions and tombstones. It walks the whole map, for tests and
    * diagnosis.
    */
-  heldCells(): number {
+  retainedCells(): number {
     let count = 0;
     for (let cell of this.#cells.values()) {
       for (count++; cell.older !== null; count++) cell = cell.older;
@@ -196,7 +196,7 @@ export class VersionedMap<K extends string | number, V> {
     }
     const newest = this.#holders.at(-1);
     if (newest !== undefined && newest.epoch >= cell.epoch) {
-      newest.held.push(key);
+      newest.retained.push(key);
       this.#cells.set(key, { epoch: this.#epoch, value, older: cell });
     } else {
       // No fork sees this version, so overwrite it. Older versions stay in the chain.
@@ -236,11 +236,11 @@ export class VersionedMap<K extends string | number, V> {
 
   #release(holder: Holder<K>): void {
     this.#holders.splice(this.#holders.indexOf(holder), 1);
-    this.#discard(holder.held, true);
+    this.#discard(holder.retained, true);
   }
 
-  #discard(keys: K[], held: boolean): void {
-    if (keys.length > 0) this.#garbage.push({ keys, held });
+  #discard(keys: K[], retained: boolean): void {
+    if (keys.length > 0) this.#garbage.push({ keys, retained });
   }
 
   #sweep(): void {
@@ -249,14 +249,14 @@ export class VersionedMap<K extends string | number, V> {
       if (garbage === undefined) return;
       const key = must(garbage.keys.pop());
       if (garbage.keys.length === 0) this.#garbage.pop();
-      this.#trim(key, garbage.held);
+      this.#trim(key, garbage.retained);
     }
   }
 
   /**
    * Drops a key's cells that no fork sees, and the key itself once no delta needs its tombstone.
    */
-  #trim(key: K, held: boolean): void {
+  #trim(key: K, retained: boolean): void {
     const head = this.#cells.get(key);
     if (head === undefined) return;
     for (let cell = head; cell.older !== null; ) {
@@ -265,7 +265,7 @@ export class VersionedMap<K extends string | number, V> {
         cell.older = cell.older.older;
       } else {
         cell = cell.older;
-        if (held) holder.held.push(key);
+        if (retained) holder.retained.push(key);
       }
     }
     if (head.older === null && head.value === undefined && head.epoch <= this.#floor) {

@@ -7,14 +7,14 @@
 export class LineEnds {
   #kind: '\n' | '\r\n' | '\r' | null = null;
   /** A carriage return whose line feed may follow. */
-  #held = '';
+  #carriageReturn = '';
 
   /** Converts the next chunk. Set `last` for the final one. */
   push(piece: string, last: boolean = false): string {
-    let text = this.#held + piece;
-    this.#held = '';
+    let text = this.#carriageReturn + piece;
+    this.#carriageReturn = '';
     if (this.#kind !== '\n' && text.endsWith('\r') && !last) {
-      this.#held = '\r';
+      this.#carriageReturn = '\r';
       text = text.slice(0, -1);
     }
     this.#kind ??= (/\r\n|\r|\n/.exec(text)?.[0] as '\n' | undefined) ?? null;

@@ -30,13 +30,17 @@ export function requestOf(fields: Pick<Step, 'action'> & Partial<Step>, scope = 
 }
 
 export interface FakeSnapshot extends Snapshot {
-  readonly pages: Snapshot['pages'] & { isExpired: boolean; bytesHeld: number; isClosed: boolean };
+  readonly pages: Snapshot['pages'] & {
+    isExpired: boolean;
+    occupiedBytes: number;
+    isClosed: boolean;
+  };
 }
 
 export function fakeSnapshot(index: number = 1): FakeSnapshot {
   const pages = {
     isExpired: false,
-    bytesHeld: 0,
+    occupiedBytes: 0,
     isClosed: false,
     close(): void {
       pages.isClosed = true;

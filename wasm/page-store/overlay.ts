@@ -44,7 +44,7 @@ export class OverlayPages implements PageStore {
     return (this.#open ?? this.#current).pageCount;
   }
 
-  get bytesHeld(): number {
+  get occupiedBytes(): number {
     return (this.#current.pages.size + (this.#open?.pages.size ?? 0)) * PAGE_SIZE;
   }
 

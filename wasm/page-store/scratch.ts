@@ -69,7 +69,7 @@ export class ScratchPages implements PageStore {
     return this.#pin.slabs;
   }
 
-  get bytesHeld(): number {
+  get occupiedBytes(): number {
     return (this.#committed.written.size + (this.#open?.written.size ?? 0)) * PAGE_SIZE;
   }
 
@@ -126,7 +126,7 @@ export class ScratchPages implements PageStore {
   }
 
   #allocate(): Uint8Array | number {
-    if (this.bytesHeld >= HEAP_PAGES * PAGE_SIZE) this.#space ??= this.openScratch?.();
+    if (this.occupiedBytes >= HEAP_PAGES * PAGE_SIZE) this.#space ??= this.openScratch?.();
     return this.#space?.take() ?? spare.pop() ?? new Uint8Array(PAGE_SIZE);
   }
 

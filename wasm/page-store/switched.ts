@@ -35,7 +35,7 @@ export class SwitchedPages extends ScratchPages {
   }
 
   override write(page: PageNumber, bytes: Uint8Array): void {
-    if (this.target.bytesHeld + PAGE_SIZE > this.#maxBytes)
+    if (this.target.occupiedBytes + PAGE_SIZE > this.#maxBytes)
       throw new PageStoreFull(`it changes more than ${this.#maxBytes} bytes of pages`);
     this.target.write(page, bytes);
   }

@@ -60,7 +60,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     return this.#open ? this.#pendingPages : this.pageCount;
   }
 
-  get bytesHeld(): number {
+  get occupiedBytes(): number {
     return this.slots.used * PAGE_SIZE;
   }
 

@@ -61,7 +61,7 @@ export class RemotePages implements PageStore {
     return this.pageCount;
   }
 
-  get bytesHeld(): number {
+  get occupiedBytes(): number {
     return 0;
   }
 

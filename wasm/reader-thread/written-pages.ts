@@ -57,7 +57,7 @@ export class WrittenPages extends RemotePages {
     this.#openCommitted = () => new RemotePages(ring, sleeper, askCommitted);
   }
 
-  override get bytesHeld(): number {
+  override get occupiedBytes(): number {
     return this.#frames.bytes;
   }
 

@@ -114,7 +114,7 @@ describe.each([loadSqliteEngine, loadSqljsEngine].map((load) => load()))('$id.na
     expect(run(spilling(disk), WORK, SMALL)).toEqual(first);
     expect(disk.hash()).toBe(memory.hash());
     expect(Buffer.compare(imageOf(disk), imageOf(memory))).toBe(0);
-    expect(disk.bytesHeld).toBe(disk.pageCount * disk.pageSize);
+    expect(disk.occupiedBytes).toBe(disk.pageCount * disk.pageSize);
     const reader = engine.openReaders(disk, host, LIMITS).openReader();
     expect(all(reader, 'PRAGMA integrity_check')).toEqual([['ok']]);
   });
@@ -139,12 +139,12 @@ describe.each([loadSqliteEngine, loadSqljsEngine].map((load) => load()))('$id.na
       SELECT printf('%01000d', -i) FROM n ORDER BY 1`;
     expect(failure(() => command(writer, () => all(writer, sort))).kind).toBe('crash');
     expect(store.failure).toMatchObject({ code: 'STORAGE_FAILED' });
-    expect(store.bytesHeld).toBe(0);
+    expect(store.occupiedBytes).toBe(0);
   });
 
   test('a read spills a large sort, and an endless one fails for memory', () => {
     const store = filled(onDisk());
-    const held = store.bytesHeld;
+    const held = store.occupiedBytes;
     const sort = 'SELECT sum(length(v)) FROM (SELECT v FROM t GROUP BY v)';
     const [plain, reader] = [false, true].map((spill) => {
       const opened = engine.openReaders(store, host, LIMITS, { spill }).openReader();
@@ -156,6 +156,6 @@ describe.each([loadSqliteEngine, loadSqljsEngine].map((load) => load()))('$id.na
     expect(failure(() => all(reader!, 'SELECT a.v FROM t a, t b ORDER BY b.k')).kind).toBe(
       'memory',
     );
-    expect(store.bytesHeld).toBe(held);
+    expect(store.occupiedBytes).toBe(held);
   });
 });

@@ -42,7 +42,7 @@ export function uploadPool({ maxBodyBytes, maxPendingBytes }: NodeLimits): Share
 class UploadPool extends SharedPool {
   readonly #share: number;
   /** What each upload holds, oldest first. */
-  readonly #held = new Map<Payer, number>();
+  readonly #charged = new Map<Payer, number>();
   /** The part of the oldest upload that is outside the pool. */
   #excess = 0;
 
@@ -52,7 +52,7 @@ class UploadPool extends SharedPool {
   }
 
   override refusal(payer: Payer, amount: number): QuorliteError | null {
-    const isExempt = this.#isOldest(payer) && this.#held.get(payer)! + amount <= this.#share;
+    const isExempt = this.#isOldest(payer) && this.#charged.get(payer)! + amount <= this.#share;
     return isExempt ? null : super.refusal(payer, amount);
   }
 
@@ -60,9 +60,9 @@ class UploadPool extends SharedPool {
     const outside = this.#isOldest(payer) ? this.#changeOfExcess(payer, amount) : 0;
     this.#excess += outside;
     super.charge(payer, amount - outside);
-    const held = (this.#held.get(payer) ?? 0) + amount;
-    if (held === 0) this.#held.delete(payer);
-    else this.#held.set(payer, held);
+    const held = (this.#charged.get(payer) ?? 0) + amount;
+    if (held === 0) this.#charged.delete(payer);
+    else this.#charged.set(payer, held);
   }
 
   #changeOfExcess(payer: Payer, amount: number): number {
@@ -71,7 +71,7 @@ class UploadPool extends SharedPool {
   }
 
   #isOldest(payer: Payer): boolean {
-    return this.#held.keys().next().value === payer;
+    return this.#charged.keys().next().value === payer;
   }
 }
 

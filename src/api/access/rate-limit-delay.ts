@@ -17,23 +17,24 @@ const PACE = { responses: 2, pauseMs: 1 } as const;
 
 export class RefusalThrottle {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
-  readonly #maxHeld: number;
+  readonly #maxDelayed: number;
   readonly #prompt = new RateLimiter(PROMPT_PER_SECOND);
   /** Responses whose delay has elapsed. */
   readonly #due = new Fifo<() => void>();
-  #held = 0;
+  #delayed = 0;
 
-  /** Each delayed response occupies a connection, so at most `maxHeld` are delayed. */
-  constructor(platform: Pick<Platform, 'clock' | 'timers'>, maxHeld: number) {
+  /** Each delayed response occupies a connection, so at most `maxDelayed` are delayed. */
+  constructor(platform: Pick<Platform, 'clock' | 'timers'>, maxDelayed: number) {
     this.#platform = platform;
-    this.#maxHeld = maxHeld;
+    this.#maxDelayed = maxDelayed;
   }
 
   /** Resolves when a refusal may be sent. Undefined if there is no delay. */
   delay(): Promise<void> | undefined {
     const { clock, timers } = this.#platform;
-    if (this.#prompt.take(clock.monotonicMs()) || this.#held >= this.#maxHeld) return undefined;
-    this.#held++;
+    if (this.#prompt.take(clock.monotonicMs()) || this.#delayed >= this.#maxDelayed)
+      return undefined;
+    this.#delayed++;
     return new Promise((release) => {
       timers.after(HELD_MS, () => {
         this.#due.push(release);
@@ -44,7 +45,7 @@ export class RefusalThrottle {
 
   readonly #releaseSome = (): void => {
     for (let left = PACE.responses; left > 0 && this.#due.length > 0; left--) {
-      this.#held--;
+      this.#delayed--;
       this.#due.shift()!();
     }
     if (this.#due.length > 0) this.#platform.timers.after(PACE.pauseMs, this.#releaseSome);

@@ -19,8 +19,8 @@ import {
   stepResponseOf,
   writeStep,
 } from '../../wire/transaction-steps.ts';
+import { chargeRows } from '../charged-response.ts';
 import type { Call } from '../context.ts';
-import { holdRows } from '../held-response.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { rowsText } from '../json/rows.ts';
 import { lockShape } from '../modules/locks.ts';
@@ -155,7 +155,7 @@ async function sendStep(
   const parts = outcome.result.type === 'statements' ? outcome.result.results : [];
   const { ticket, results } = stepResponseOf(parts);
   if ('code' in results) throw results;
-  for (const { rows } of results) holdRows(call, rows, 'not-applied');
+  for (const { rows } of results) chargeRows(call, rows, 'not-applied');
   return { ticket, results };
 }
 

@@ -218,7 +218,7 @@ class FeedStream implements StartedRequest, PinReader {
       this.#pumpSoon();
       return;
     }
-    if (this.#snapshot === null && this.#source.isHeld) {
+    if (this.#snapshot === null && this.#source.awaitsIndexCheck) {
       this.#pumpAfter(HELD_POLL_MS);
       return;
     }

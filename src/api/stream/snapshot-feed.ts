@@ -35,14 +35,14 @@ export class SnapshotFeed {
   #step = -1;
   #nextPage = 0;
 
-  /** `heldSections` has the `sectionBit` of each section that is not sent. */
-  constructor(pin: PinnedSnapshot, origin: string, hashes: Uint8Array, heldSections: number) {
+  /** `knownSections` has the `sectionBit` of each section that is not sent. */
+  constructor(pin: PinnedSnapshot, origin: string, hashes: Uint8Array, knownSections: number) {
     this.pin = pin;
     this.#state = pin.state;
     this.#origin = origin;
     this.#hashes = unpackHashes(hashes);
     this.#sections = pin.state.sections.filter(
-      ({ section }) => !(heldSections & sectionBit(section)),
+      ({ section }) => !(knownSections & sectionBit(section)),
     );
   }
 

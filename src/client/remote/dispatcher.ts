@@ -313,8 +313,8 @@ export class Dispatcher implements Dispatching {
   #send(call: Call, connection: ClientConnection): void {
     this.#dequeue(call);
     // A write must not overtake earlier ones that wait to be resent.
-    if (isKeyed(call) && call.chain?.held.size) {
-      call.chain.held.add(call);
+    if (isKeyed(call) && call.chain?.waiting.size) {
+      call.chain.waiting.add(call);
       return;
     }
     const { maxCallBytes } = connection;
@@ -376,14 +376,14 @@ export class Dispatcher implements Dispatching {
         ? { type: 'failed', error: readError(input), decided: false }
         : call.answer(type, input, end, this.#recordIndex);
     if (progress.type === 'more') return;
-    const isHeld = progress.type === 'failed' && holdIfOutOfOrder(call, progress);
+    const isWaiting = progress.type === 'failed' && holdIfOutOfOrder(call, progress);
     this.#detach(call);
     if (call.bytes + bytes > LARGE_BYTES) connection.hasTransferred = true;
     if (progress.type === 'done') {
       const needsMoreRights = progress.errors?.some((error) => lacksRight(error, call.isStep));
       if (needsMoreRights) this.#tokens?.recheck(connection.issued!);
       this.#settle(call);
-    } else if (!isHeld) {
+    } else if (!isWaiting) {
       this.#failed(call, connection, progress);
     }
     this.#router.settle(connection);
@@ -437,7 +437,7 @@ export class Dispatcher implements Dispatching {
     const chain = isKeyed(call) ? call.chain : null;
     if (chain === null) return;
     chain.sent--;
-    if (chain.sent === 0 && chain.held.size > 0) this.#release(chain);
+    if (chain.sent === 0 && chain.waiting.size > 0) this.#release(chain);
   }
 
   /**
@@ -445,10 +445,10 @@ export class Dispatcher implements Dispatching {
    * oldest is always about to time out, so after such a round, the writes without time for another one fail early.
    */
   #release(chain: WriteChain<WriteCall>): void {
-    const { held, stall } = chain;
+    const { waiting, stall } = chain;
     const now = this.runtime.monotonicMs();
-    const calls = [...held];
-    held.clear();
+    const calls = [...waiting];
+    waiting.clear();
     const isStalled = stall !== null && calls.some((call) => call.id < stall.nextId);
     const isLate = ({ deadline, restartMs, signalSince }: Call): boolean => {
       if (!isStalled) return false;
@@ -678,7 +678,7 @@ function isKeyed(call: Call): call is WriteCall {
 function holdIfOutOfOrder(call: Call, { error }: FailedAttempt): boolean {
   if (!isKeyed(call) || call.chain === null || !isOutOfOrder(error)) return false;
   call.inDoubt ||= error.outcome === 'unknown';
-  call.chain.held.add(call);
+  call.chain.waiting.add(call);
   return true;
 }
 

@@ -72,7 +72,7 @@ interface Post {
   /** Resumes reading. */
   granted: () => void;
   /** The node has reported a long write. */
-  isHeld?: true;
+  hasLongWrite?: true;
 }
 
 /** Opens an HTTP link to the protocol's WebSocket URL. Nothing is sent before the first message. */
@@ -302,7 +302,7 @@ class HttpLink implements ClientLink {
     this.#endUpload(post);
     for (const frame of framesOf(message)) {
       if (isLast(message, frame)) this.#forget(post, frame.request);
-      if (frame.type === StreamFrame.waiting) post.isHeld = true;
+      if (frame.type === StreamFrame.waiting) post.hasLongWrite = true;
     }
     if (!this.#closed) this.#events.message(message);
   }
@@ -329,7 +329,7 @@ class HttpLink implements ClientLink {
     this.#forget(post, request);
     if (post.waiting.size === 0) this.#abort(post);
     // The call may be the long write itself. Dropping the link cancels it, and the client resends the other calls.
-    else if (post.isHeld) queueMicrotask(() => this.#ended(post, 'a call was cancelled'));
+    else if (post.hasLongWrite) queueMicrotask(() => this.#ended(post, 'a call was cancelled'));
   }
 
   #abort(post: Post): void {

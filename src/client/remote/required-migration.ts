@@ -12,10 +12,10 @@ import type { MigrationRef } from '../../wire/required-migration.ts';
 import { clientClosed } from '../abort.ts';
 import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import type { CallLimits, Driver, DriverQuery, Freshness } from '../driver.ts';
-import { type HeldCall, HeldCalls } from './held-calls.ts';
 import type { RemoteLimits } from './limits.ts';
 import { notServed } from './retry-policy.ts';
 import type { ClientClock } from './runtime.ts';
+import { type WaitingCall, WaitingCalls } from './waiting-calls.ts';
 
 /** The backoff between two checks. In a Worker, each is a subrequest. */
 export const MIGRATION_POLL_MS: readonly [number, number] = [50, 1_000];
@@ -49,7 +49,7 @@ export function requiringMigration(
 ): Driver {
   /** By database, a log index at which it had the migration. */
   const confirmed = new Map<string, number>();
-  const waiting = new Map<string, HeldCalls>();
+  const waiting = new Map<string, WaitingCalls>();
   let isClosed = false;
 
   function nameOf({ target }: CallLimits): string {
@@ -66,7 +66,7 @@ export function requiringMigration(
     return { ...read, minIndex: Math.max(read.minIndex ?? 0, confirmed.get(nameOf(limits)) ?? 0) };
   }
 
-  function whenMigrated(limits: CallLimits, call: HeldCall): void {
+  function whenMigrated(limits: CallLimits, call: WaitingCall): void {
     if (isOpen(limits)) call.start(limits);
     else (waiting.get(nameOf(limits)) ?? startWaiting(limits)).add(call, limits);
   }
@@ -76,13 +76,13 @@ export function requiringMigration(
   }
 
   /** Checks for as long as a call waits. */
-  function startWaiting(first: CallLimits): HeldCalls {
+  function startWaiting(first: CallLimits): WaitingCalls {
     const name = nameOf(first);
     const stop = new AbortController();
     const { signal } = stop;
     const limits = { ...restarting(DEFAULT_TIMEOUT_MS), signal, target: first.target && { name } };
     let problem: QuorliteError | null = null;
-    const held = new HeldCalls({
+    const held = new WaitingCalls({
       clock,
       limits: remoteLimits,
       timeoutError: () => problem ?? notServed(null, 'not-applied'),

@@ -35,7 +35,7 @@ export class WriteChain<Write extends Linked<Write>> {
   /** The number of writes that await a response. */
   sent = 0;
   /** After a write has arrived out of order, the later ones would too. They wait here until `sent` is 0. */
-  readonly held: Set<Write> = new Set();
+  readonly waiting: Set<Write> = new Set();
   stall: Stall | null = null;
   #last: Write | null = null;
 
@@ -52,7 +52,7 @@ export class WriteChain<Write extends Linked<Write>> {
     if (previous) previous.next = next;
     if (next) next.previous = previous;
     else this.#last = previous;
-    this.held.delete(call);
+    this.waiting.delete(call);
     call.chain = null;
     call.previous = null;
     call.next = null;

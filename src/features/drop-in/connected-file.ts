@@ -42,7 +42,7 @@ export class ConnectedFile {
   }
 
   /** The snapshot of the open transaction or cursors. */
-  get held(): Snapshot | null {
+  get pinned(): Snapshot | null {
     return this.#holdings.snapshot;
   }
 
@@ -62,7 +62,7 @@ export class ConnectedFile {
   /** Whether another connection has committed since a cursor began. */
   get hasOutdatedCursor(): boolean {
     for (const index of this.currentUpTo.values())
-      if (index !== null && index < this.held!.changedAt) return true;
+      if (index !== null && index < this.pinned!.changedAt) return true;
     return false;
   }
 

@@ -165,8 +165,8 @@ export class IndexMarks {
   }
 
   #isIntact(table: string, { name, own }: Index): boolean {
-    const { cluster, held } = this.#file;
-    const { schemaIndex } = held!;
+    const { cluster, pinned } = this.#file;
+    const { schemaIndex } = pinned!;
     const key = `${cluster.name} ${own} ${name}`;
     const scope = cluster.scope ?? cluster;
     const known = intact.get(scope) ?? new Map<string, number>();

@@ -125,7 +125,7 @@ export class PageTransaction extends LocalTransaction {
 
   *#send(file: ConnectedFile, send: Send): Task<void> {
     const { pages } = file;
-    const base = file.held!;
+    const base = file.pinned!;
     const { pageCount } = pages;
     const { entryBytes } = file.cluster.latest;
     const writer = new PageCommitWriter(base, pageCount, entryBytes);
@@ -152,14 +152,14 @@ export class PageTransaction extends LocalTransaction {
     if (changed.length > 0) this.applied.set(file, index);
   }
 
-  #addChange({ pages, held }: ConnectedFile, page: number, writer: PageCommitWriter): void {
+  #addChange({ pages, pinned }: ConnectedFile, page: number, writer: PageCommitWriter): void {
     const { instance } = this.owner.local;
     pages.readPage(page, AFTER_BYTES);
     instance.u8.set(AFTER_BYTES, instance.scratch + 8);
     instance.t.pageHash(instance.scratch + 8, PAGE_SIZE, (page - 1) * PAGE_SIZE, instance.scratch);
     const hash = instance.i32[instance.scratch >> 2]!;
     // A freed page is all zero, which has the hash 0.
-    const before = hash === 0 ? null : held!.page(page);
+    const before = hash === 0 ? null : pinned!.page(page);
     if (before !== null) BEFORE_BYTES.set(before);
     if (before === null) writer.add(page, AFTER, null);
     else if (!isEqual(BEFORE, AFTER)) writer.add(page, AFTER, { before: BEFORE, hash });

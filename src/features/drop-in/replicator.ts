@@ -102,7 +102,7 @@ export class Replicator implements TransactionOwner {
     this.compiler.moveTo(local);
     for (const file of this.files) {
       file.forgetSchema();
-      this.#show(file, file.held ?? file.cluster.latest);
+      this.#show(file, file.pinned ?? file.cluster.latest);
     }
   }
 
@@ -124,7 +124,7 @@ export class Replicator implements TransactionOwner {
 
   /** Shows the newest known schemas to the compiler. */
   beforeCompile(): void {
-    for (const file of this.files) if (file.held === null) this.#show(file, file.cluster.latest);
+    for (const file of this.files) if (file.pinned === null) this.#show(file, file.cluster.latest);
   }
 
   /** Takes the snapshots for a read, if that needs no waiting. */
@@ -196,8 +196,8 @@ export class Replicator implements TransactionOwner {
   open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
     this.#cursors.add(cursor);
     for (const file of this.files) IndexMarks.of(this, file).refuseWrongIndexes(compiled);
-    for (const { currentUpTo, held } of this.files)
-      currentUpTo.set(cursor, this.transaction === null ? held!.index : null);
+    for (const { currentUpTo, pinned } of this.files)
+      currentUpTo.set(cursor, this.transaction === null ? pinned!.index : null);
     // A read in a callback belongs to the statement that calls it.
     return this.transaction === null || this.local.depth > 0 ? null : this.#add(compiled, values);
   }
@@ -302,7 +302,7 @@ export class Replicator implements TransactionOwner {
     if (file === undefined) return null;
     yield* this.read();
     this.transaction?.forbidReplay();
-    const snapshot = file.pages.isDirty || this.local.isWriting(schema) ? null : file.held;
+    const snapshot = file.pages.isDirty || this.local.isWriting(schema) ? null : file.pinned;
     snapshot?.retain();
     this.settle();
     return snapshot;
@@ -320,7 +320,8 @@ export class Replicator implements TransactionOwner {
       if (this.files.some(({ pages }) => pages.isDirty)) this.drainCursors();
       for (const file of this.files)
         if (takesLocks && !file.pages.isReadOnly) yield* this.#becomeWriter(file, isExclusive);
-      for (const file of this.files) if (file.held === null) this.#hold(file, file.cluster.latest);
+      for (const file of this.files)
+        if (file.pinned === null) this.#hold(file, file.cluster.latest);
       this.#expectCurrentCursors();
     } catch (error) {
       this.#release();
@@ -346,7 +347,7 @@ export class Replicator implements TransactionOwner {
 
   #add(compiled: Compiled, values: readonly BoundValue[]): Step {
     let wallMs = this.#options.wallMs();
-    for (const { held } of this.files) wallMs = Math.max(wallMs, held!.wallMs);
+    for (const { pinned } of this.files) wallMs = Math.max(wallMs, pinned!.wallMs);
     return this.transaction!.add(compiled, values, wallMs, this.#readSettings());
   }
 
@@ -561,12 +562,12 @@ export class Replicator implements TransactionOwner {
   /** Moves to a current snapshot. Throws `SQLITE_BUSY_SNAPSHOT` if a result that the application has seen would change. */
   #advance(file: ConnectedFile, next: Snapshot): void {
     const { transaction } = this;
-    if (next !== file.held || (transaction === null && file.pages.isDirty)) {
+    if (next !== file.pinned || (transaction === null && file.pages.isDirty)) {
       // A statement that is calling the application cannot be drained.
-      const isPinned = this.local.depth > 0 && file.held !== null;
+      const isPinned = this.local.depth > 0 && file.pinned !== null;
       if (isPinned || transaction?.canReplay === false)
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
-      if (file.held !== null) this.drainCursors();
+      if (file.pinned !== null) this.drainCursors();
       if (transaction !== null && !this.#replay(transaction, file, next))
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       this.#hold(file, next);
@@ -579,14 +580,14 @@ export class Replicator implements TransactionOwner {
     const settings = this.#readSettings();
     const runOn = (snapshot: Snapshot): number => {
       this.#rollBack();
-      for (const file of this.files) this.#show(file, file === moved ? snapshot : file.held!);
+      for (const file of this.files) this.#show(file, file === moved ? snapshot : file.pinned!);
       return transaction.replay(settings);
     };
     try {
-      const seen = transaction.hasResults ? runOn(moved.held!) : null;
+      const seen = transaction.hasResults ? runOn(moved.pinned!) : null;
       // `runOn(next)` comes first: it must run even if there are no results to compare.
       if (runOn(next) === seen || seen === null) return true;
-      runOn(moved.held!);
+      runOn(moved.pinned!);
       return false;
     } catch (error) {
       this.#end();
@@ -634,7 +635,7 @@ export class Replicator implements TransactionOwner {
     this.isImplicit = this.#isExclusive = false;
     for (const file of this.files) {
       for (const [cursor, index] of file.currentUpTo)
-        if (index === null) file.currentUpTo.set(cursor, file.held?.index ?? 0);
+        if (index === null) file.currentUpTo.set(cursor, file.pinned?.index ?? 0);
       file.pages.isWritable = false;
       file.unlock();
       if (this.#cursors.size === 0) file.hold(null);

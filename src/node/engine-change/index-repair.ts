@@ -3,7 +3,7 @@
  *
  * The leader takes one database at a time, and beside it those for which calls are waiting. It first verifies each table
  * with a read. Each wrong index is then rebuilt by one log entry, which becomes a long write if necessary. The
- * indexes that stay wrong get a mark (`wire/index-marks.ts`), and only then is a held database released.
+ * indexes that stay wrong get a mark (`wire/index-marks.ts`), and only then do waiting statements run.
  */
 import { quotedName, quotedText } from '../../sql/names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -36,7 +36,7 @@ const SEARCH_MS = 5000;
 /** The most concurrent checks that begin because calls are waiting. */
 const MAX_CHECKS = 4;
 /** The indexes are marked as wrong after this many interrupted attempts, because the check itself may be resetting the node. */
-const HELD_ATTEMPTS = 3;
+const BLOCKING_ATTEMPTS = 3;
 /** The databases without such indexes that one entry records. */
 const BATCH = 500;
 /** The most databases in each list of the status. */
@@ -74,7 +74,7 @@ export class IndexRepair {
   step(): void {
     const at = this.#node.now();
     if (!isLeading(this.#node) || at < this.#failedAt + SEARCH_MS) return;
-    for (const id of this.#node.replica.stateMachine.databases.held) {
+    for (const id of this.#node.replica.stateMachine.databases.awaitingIndexCheck) {
       if (this.#checking.size >= MAX_CHECKS) break;
       void this.#start(async (work) => {
         const begunAt = this.#appliedIndex;
@@ -217,9 +217,12 @@ export class IndexRepair {
     };
 
     // The platform may reset the node during the attempt.
-    if (check.holdsSql && attempts > HELD_ATTEMPTS) {
+    if (check.holdsSql && attempts > BLOCKING_ATTEMPTS) {
       const all = tables.flatMap(({ indexes, skippedIndexes }) => [...indexes, ...skippedIndexes]);
-      fail(new QuorliteError('TIMEOUT', `the check was interrupted ${HELD_ATTEMPTS} times`), all);
+      fail(
+        new QuorliteError('TIMEOUT', `the check was interrupted ${BLOCKING_ATTEMPTS} times`),
+        all,
+      );
       if (await updateMarks()) await record({ ...now(), ...found });
       return false;
     }

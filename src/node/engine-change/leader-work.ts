@@ -96,8 +96,8 @@ export class LeaderWork {
   }
 
   /**
-   * Writes even to a read-only or held database, without its limit on steps. Resolves when this node has applied the write.
-   * The operation must be safe to repeat: in the node's session, it would wait for the held writes of embedded clients.
+   * Writes even to a read-only or blocked database, without its limit on steps. Resolves when this node has applied the write.
+   * The operation must be safe to repeat: in the node's session, it would wait for the blocked writes of embedded clients.
    */
   async write(database: DatabaseId, operation: Operation): Promise<void> {
     await this.pause();

@@ -8,7 +8,7 @@
  * configuration, and the voters that elected it hold all committed entries.
  */
 import { type Platform, randomId } from '../../platform/contract.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import type { Identity } from '../../storage/contract.ts';
 import { type Hello, Lane, type Peer, type Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -27,7 +27,7 @@ const TIMEOUT_ELECTIONS = 20;
 /** Status requests per election timeout. */
 const POLLS_PER_ELECTION = 4;
 
-export interface QuorumCheckOptions extends HeldEngines {
+export interface QuorumCheckOptions extends AvailableEngines {
   readonly node: number;
   readonly url: string;
   /** URLs of the configured members, by node id. */

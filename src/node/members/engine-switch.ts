@@ -4,7 +4,7 @@
  * the engine that all members are configured with.
  */
 import { namesPrevious } from '../../../wasm/load/sqlite-hash.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import {
   engineNames,
   engineOf,
@@ -32,10 +32,10 @@ type Done = (error: QuorliteError | null) => void;
 
 /** The engine fields of a node's hello. */
 export function helloEngines(
-  held: HeldEngines,
+  available: AvailableEngines,
   identity?: Identity | null,
 ): Pick<Hello, 'engine' | 'engines'> {
-  const engines = engineNames(held);
+  const engines = engineNames(available);
   const engine = identity?.engine ?? engines[0]!;
   return engines.join() === engine ? { engine } : { engine, engines };
 }
@@ -282,8 +282,10 @@ export class EngineSwitch {
   /** The engine in force, and those that some member is known to have. */
   #known(): string[] {
     const { stateMachine, raft } = this.#node.replica;
-    const held = raft.membership.members.flatMap(({ replica }) => this.#enginesOf(replica) ?? []);
-    return [...new Set([stateMachine.engineName, ...held])];
+    const available = raft.membership.members.flatMap(
+      ({ replica }) => this.#enginesOf(replica) ?? [],
+    );
+    return [...new Set([stateMachine.engineName, ...available])];
   }
 
   /** The members whose engines fail `test` or are unknown, by node id. */

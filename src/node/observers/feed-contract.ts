@@ -37,7 +37,7 @@ export interface FeedSource {
   /** Whether the state can be frozen now, because no entry is partly applied. */
   readonly isWhole: boolean;
   /** Whether a snapshot must wait, because the database's indexes are not checked yet. */
-  readonly isHeld?: boolean;
+  readonly awaitsIndexCheck?: boolean;
   /**
    * Pages, settings and table change marks as of `applied`, without sessions or idempotency keys.
    * Throws `NOT_READY`.

@@ -192,8 +192,8 @@ class NodeFeed implements FeedSource {
     return !this.#node.replica.applying;
   }
 
-  get isHeld(): boolean {
-    return this.#state.isHeld;
+  get awaitsIndexCheck(): boolean {
+    return this.#state.awaitsIndexCheck;
   }
 
   freeze(): FrozenState {

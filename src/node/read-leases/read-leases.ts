@@ -1,6 +1,7 @@
 /** The read leases of one Raft group on one node, which may both hold and grant them (decision 0054). */
-import { HeldLease } from './held-lease.ts';
+
 import { LeaseGrants, type LeaseGrantsOptions } from './lease-grants.ts';
+import { OwnLease } from './own-lease.ts';
 
 export interface ReadLeasesOptions extends LeaseGrantsOptions {
   /** The node option `readLeases`. */
@@ -8,7 +9,7 @@ export interface ReadLeasesOptions extends LeaseGrantsOptions {
 }
 
 export class ReadLeases {
-  readonly held: HeldLease;
+  readonly own: OwnLease;
   readonly grants: LeaseGrants;
   readonly #mayHold: boolean;
 
@@ -16,12 +17,12 @@ export class ReadLeases {
     const { clock } = options.platform;
     this.#mayHold = options.mayHold && clock.isReliable === true;
     this.grants = new LeaseGrants(options);
-    this.held = new HeldLease({
+    this.own = new OwnLease({
       clock,
       request: (context) => {
         const raft = options.raft();
         const isLeader = raft.role === 'leader';
-        raft.readIndex(context, isLeader ? this.grants.grant(raft.id) : this.held.durationMs);
+        raft.readIndex(context, isLeader ? this.grants.grant(raft.id) : this.own.durationMs);
         options.wake();
       },
     });
@@ -29,24 +30,24 @@ export class ReadLeases {
 
   /** See `LeaseGrants.tick`. */
   tick(durationMs: number, mayStore: boolean): void {
-    this.held.durationMs = this.#mayHold ? durationMs : 0;
-    this.held.tick();
+    this.own.durationMs = this.#mayHold ? durationMs : 0;
+    this.own.tick();
     this.grants.tick(durationMs, mayStore);
   }
 
   roleChanged(): void {
-    this.held.drop();
+    this.own.drop();
     this.grants.roleChanged();
   }
 
   /** Called when a membership entry or a snapshot is applied. The new voters may not have promised anything (rule Q4). */
   membershipChanged(): void {
-    this.held.drop();
+    this.own.drop();
     this.grants.membershipChanged();
   }
 
   stop(): void {
-    this.held.drop();
+    this.own.drop();
     this.grants.stop();
   }
 }

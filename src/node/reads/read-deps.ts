@@ -51,8 +51,8 @@ export interface ReadDeps {
   readonly firstIndex?: number | undefined;
   /** Whether a long entry is being applied or received, so that reads of newer data would wait for it. */
   isStalled?(): boolean;
-  /** Whether the timeouts of reads restart while their database is held. */
-  waitsForHeld?(): boolean;
+  /** Whether the timeouts of reads restart while their database is blocked. */
+  waitsForIndexCheck?(): boolean;
   /** Whether this node is receiving a snapshot, or is far behind. */
   isCatchingUp?(): boolean;
   /** Another node that can run a read that has waited here for `waitedMs`, or null. */

@@ -8,14 +8,14 @@
  *
  * On a sole voter, a query that closely follows a round can skip steps 1 and 2 (rule L8).
  *
- * A SQL read of any consistency level also waits while its database is held for a check of its indexes.
+ * A SQL read of any consistency level also waits while its database is blocked for a check of its indexes.
  *
  * A read that would wait for a long entry to be applied is also sent to the leader, and the first result counts.
  */
 
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
-import { heldError, isHeldError } from '../../state-machine/held.ts';
+import { indexCheckError, isIndexCheckError } from '../../state-machine/index-check-error.ts';
 import type { DatabaseRecord } from '../../state-machine/modules/databases.ts';
 import { ThreadRequired } from '../../state-machine/reads/prepare.ts';
 import { restartMs } from '../../util/deadline.ts';
@@ -76,7 +76,7 @@ interface Waiting extends Payer {
   /** The database for whose release it waits, if that is held. */
   readonly runsSqlIn: DatabaseId | undefined;
   /** It waits for nothing else. */
-  isHeld: boolean;
+  awaitsIndexCheck: boolean;
   /** Its read index may leave out the entries of other databases. */
   readonly skipsOtherDatabases: boolean;
   readonly since: number;
@@ -289,10 +289,10 @@ export class ReadGate {
     // Module reads depend on the cluster's clock, which the entries of all databases advance.
     const isSql = method !== undefined && !call;
     const runsSqlIn = isSql && !isMaintenance ? database : request.runsSqlIn;
-    const isHeld = this.#isHeld(runsSqlIn);
+    const awaitsIndexCheck = this.#awaitsIndexCheck(runsSqlIn);
 
     // Two kinds of read pass without a record: a stale one, and one under a read lease whose index is applied.
-    if (consistency === 'stale' && !isStarting && !isHeld) {
+    if (consistency === 'stale' && !isStarting && !awaitsIndexCheck) {
       pass(null);
       return nothing;
     }
@@ -300,7 +300,11 @@ export class ReadGate {
     const onlyDatabase = isSql ? database : null;
     const leasedIndex = isLinearizable ? (deps.leasedIndex?.(onlyDatabase) ?? null) : null;
     const isLeased = leasedIndex !== null;
-    if (isLeased && !isHeld && Math.max(leasedIndex, minIndex) <= deps.applyWaiters.applied) {
+    if (
+      isLeased &&
+      !awaitsIndexCheck &&
+      Math.max(leasedIndex, minIndex) <= deps.applyWaiters.applied
+    ) {
       pass(null);
       return nothing;
     }
@@ -308,7 +312,7 @@ export class ReadGate {
     // An idle sole voter is its own quorum, and has applied everything.
     const needsNoRound =
       isSql && isLinearizable && deps.isMessageDriven && deps.isIdleSoleVoter?.();
-    if (needsNoRound && !isHeld && minIndex <= deps.applyWaiters.applied) {
+    if (needsNoRound && !awaitsIndexCheck && minIndex <= deps.applyWaiters.applied) {
       pass(null);
       return nothing;
     }
@@ -335,7 +339,7 @@ export class ReadGate {
       database: share,
       record: namedMachine(deps, database)?.database,
       runsSqlIn,
-      isHeld: false,
+      awaitsIndexCheck: false,
       skipsOtherDatabases: isSql && mayWaitLong,
       since,
       deadline: since + Math.min(request.timeoutMs, maxWaitMs),
@@ -362,10 +366,10 @@ export class ReadGate {
     return () => this.#remove(waiting);
   }
 
-  #isHeld(database: DatabaseId | undefined): boolean {
+  #awaitsIndexCheck(database: DatabaseId | undefined): boolean {
     if (database === undefined) return false;
     const machine = database ? namedMachine(this.#deps, database) : this.#deps.stateMachine();
-    return machine?.isHeld === true;
+    return machine?.awaitsIndexCheck === true;
   }
 
   /** Returns an error if too many reads of this database or token are waiting. */
@@ -480,8 +484,8 @@ export class ReadGate {
       waiting.withdraw = applyWaiters.wait(needed, () => this.#whenApplied(waiting, needed));
       return;
     }
-    waiting.isHeld = this.#isHeld(waiting.runsSqlIn);
-    if (waiting.isHeld) return;
+    waiting.awaitsIndexCheck = this.#awaitsIndexCheck(waiting.runsSqlIn);
+    if (waiting.awaitsIndexCheck) return;
     const isFresh = this.#refuseLag(waiting.maxLagMs) === null;
     if (isFresh) this.#settle(waiting, null);
     else this.#joinNextRound(waiting);
@@ -559,7 +563,7 @@ export class ReadGate {
       done(null, { columns, rows, index, lagMs: isCurrent ? 0 : this.lagNow() });
     } catch (error) {
       if (error instanceof ThreadRequired) return this.#long.run(request, done, true);
-      if (isHeldError(error)) return this.#queryWhenFresh(request, done);
+      if (isIndexCheckError(error)) return this.#queryWhenFresh(request, done);
       done(asQuorliteError(error, 'not-applied'), null);
     }
     return null;
@@ -615,7 +619,7 @@ export class ReadGate {
       params: toSqlParams(request.params),
       scope: request.scope,
       timeZone: request.timeZone,
-      respectsHold: !request.isMaintenance,
+      awaitsIndexCheck: !request.isMaintenance,
       compileMode: this.#deps.threads?.isUsable ? 'inline' : 'ordinary',
       tables: request.tables,
       onPages: request.onPages,
@@ -695,13 +699,14 @@ export class ReadGate {
     const now = this.#deps.now();
     this.#isStalled = leaderKnown && this.#deps.isStalled?.() === true;
     const isExtended = this.#isStalled || slowLink !== '';
-    const waitsForHeld = this.#deps.waitsForHeld?.() === true && leaderKnown;
+    const waitsForIndexCheck = this.#deps.waitsForIndexCheck?.() === true && leaderKnown;
     for (const waiting of this.#waiting) {
-      const restarts = isExtended || (waiting.isHeld && waitsForHeld);
+      const restarts = isExtended || (waiting.awaitsIndexCheck && waitsForIndexCheck);
       if (restarts && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
-      if (waiting.isHeld) {
+      if (waiting.awaitsIndexCheck) {
         this.#whenApplied(waiting, 0);
-        if (waiting.isHeld && waiting.deadline <= now) this.#settle(waiting, heldError());
+        if (waiting.awaitsIndexCheck && waiting.deadline <= now)
+          this.#settle(waiting, indexCheckError());
         continue;
       }
       // The entry that it waits for may commit late or never, so a quorum round may be quicker.

@@ -27,7 +27,7 @@ export interface Hold {
   release(): void;
 }
 
-interface Held {
+interface PinnedReader {
   readonly query: QueryRequest;
   /** See `Pin.exceeds`. */
   exceeds(maxBytes: number): boolean;
@@ -48,7 +48,7 @@ type PortionCallback = Parameters<QueryStream['next']>[1];
 export class ReadStreams {
   readonly #deps: LongReadDeps;
   /** Oldest first. */
-  readonly #held = new Set<Held>();
+  readonly #readers = new Set<PinnedReader>();
   readonly #shares = new Shares();
 
   constructor(deps: LongReadDeps) {
@@ -60,7 +60,7 @@ export class ReadStreams {
   }
 
   get running(): RunningRead[] {
-    return [...this.#held].filter((held) => held instanceof RowStream);
+    return [...this.#readers].filter((reader) => reader instanceof RowStream);
   }
 
   /** Throws `OVERLOADED` when no more may be opened. */
@@ -85,16 +85,16 @@ export class ReadStreams {
     const release = this.#shares.hold(query.database ?? MAIN_ID);
     const stream = new RowStream(this.#deps, query, cursor, request, detached, () => {
       release();
-      this.#held.delete(stream);
+      this.#readers.delete(stream);
     });
-    this.#held.add(stream);
+    this.#readers.add(stream);
     return stream;
   }
 
   /** Subjects a read that is not a stream to the pin limits. `end` aborts it. */
   hold(query: QueryRequest, pin: Pin, end: (error: QuorliteError) => void): Hold {
     const now = this.#deps.now();
-    const held: Held = {
+    const reader: PinnedReader = {
       query,
       exceeds: (maxBytes) => pin.exceeds?.(maxBytes) === true,
       openedAt: now,
@@ -103,36 +103,36 @@ export class ReadStreams {
       silent: true,
       end,
     };
-    this.#held.add(held);
-    return { release: () => void this.#held.delete(held) };
+    this.#readers.add(reader);
+    return { release: () => void this.#readers.delete(reader) };
   }
 
   /** Aborts streams that exceed a pin limit. */
   expire(): void {
-    if (this.#held.size === 0) return;
+    if (this.#readers.size === 0) return;
     const now = this.#deps.now();
     const { pinIdleMs, pinMs, maxPinBytes } = this.#deps.limits;
-    for (const held of this.#held) {
-      if (held.waiting) held.usedAt = now;
-      const idleMs = held.unread?.stretch(pinIdleMs) ?? pinIdleMs;
-      if (now - held.usedAt > idleMs) this.#end(held, `was idle for ${idleMs} ms`);
-      else if (now - held.openedAt - (held.transferMs?.(now) ?? 0) <= pinMs) continue;
-      else if (held.waiting && held.silent) this.#endWith(held, endless(pinMs));
-      else this.#end(held, `is older than ${pinMs} ms`);
+    for (const reader of this.#readers) {
+      if (reader.waiting) reader.usedAt = now;
+      const idleMs = reader.unread?.stretch(pinIdleMs) ?? pinIdleMs;
+      if (now - reader.usedAt > idleMs) this.#end(reader, `was idle for ${idleMs} ms`);
+      else if (now - reader.openedAt - (reader.transferMs?.(now) ?? 0) <= pinMs) continue;
+      else if (reader.waiting && reader.silent) this.#endWith(reader, endless(pinMs));
+      else this.#end(reader, `is older than ${pinMs} ms`);
     }
-    for (const held of this.#held)
-      if (held.exceeds(maxPinBytes))
-        this.#end(held, `was the oldest when readers held more than ${maxPinBytes} bytes`);
+    for (const reader of this.#readers)
+      if (reader.exceeds(maxPinBytes))
+        this.#end(reader, `was the oldest when readers held more than ${maxPinBytes} bytes`);
   }
 
   /** Aborts all pins. A stream reports `error` on its next call. */
   endAll(error: QuorliteError): void {
-    for (const held of [...this.#held]) this.#endWith(held, error);
+    for (const reader of [...this.#readers]) this.#endWith(reader, error);
   }
 
-  #end(held: Held, why: string): void {
+  #end(reader: PinnedReader, why: string): void {
     this.#endWith(
-      held,
+      reader,
       new QuorliteError(
         'SNAPSHOT_TOO_OLD',
         `the snapshot of this read ${why}: retry with smaller reads`,
@@ -140,9 +140,9 @@ export class ReadStreams {
     );
   }
 
-  #endWith(held: Held, error: QuorliteError): void {
-    this.#held.delete(held);
-    held.end(error);
+  #endWith(reader: PinnedReader, error: QuorliteError): void {
+    this.#readers.delete(reader);
+    reader.end(error);
   }
 }
 
@@ -150,7 +150,7 @@ function endless(pinMs: number): QuorliteError {
   return ranTooLong(`the statement returned no row within ${pinMs} ms (limit pinMs)`);
 }
 
-class RowStream implements QueryStream, Held, RunningRead {
+class RowStream implements QueryStream, PinnedReader, RunningRead {
   readonly query: QueryRequest;
   columns: QueryStream['columns'];
   index: QueryStream['index'];

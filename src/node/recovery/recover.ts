@@ -9,7 +9,11 @@ import { randomId } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { RaftStart } from '../../raft/contract.ts';
-import type { ClusterMachine, HeldEngines, PageStorage } from '../../state-machine/contract.ts';
+import type {
+  AvailableEngines,
+  ClusterMachine,
+  PageStorage,
+} from '../../state-machine/contract.ts';
 import {
   engineOf,
   findEngine,
@@ -156,7 +160,7 @@ export function intactBoot(
   return { osBootId, relaxed: sync.mode !== 'durable' };
 }
 
-export interface RecoverOptions extends HeldEngines {
+export interface RecoverOptions extends AvailableEngines {
   /** This node's id in `nodes`. */
   readonly node: number;
   /** Every configured member, this node included. */
@@ -250,20 +254,20 @@ function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverO
  */
 function checkEngines({ stateMachine, start }: Recovered, options: RecoverOptions): void {
   let name = stateMachine.engineName;
-  let isHeld = !stateMachine.lacksEngine;
+  let hasEngine = !stateMachine.lacksEngine;
   let isAlone = start.membership.members.length === 1;
   let isReplayable = true;
   for (const entry of start.entries.filter(({ index }) => index > start.applied.index)) {
-    isReplayable = isHeld || !needsEngine(entry);
+    isReplayable = hasEngine || !needsEngine(entry);
     if (!isReplayable) break;
     isAlone &&= entry.kind !== EntryKind.membership;
     if (entry.kind !== EntryKind.engine) continue;
     name = decodeEngineChange(entryPayload(entry)).to;
-    isHeld = findEngine(options, name) !== undefined;
+    hasEngine = findEngine(options, name) !== undefined;
   }
   const canUpgrade =
     isAlone && name === stateMachine.engineName && isUpgrade(name, engineOf(options.engine));
-  if (isReplayable && (isHeld || canUpgrade)) return;
+  if (isReplayable && (hasEngine || canUpgrade)) return;
   stateMachine.close();
   throw missingEngine('this data directory', name, options);
 }

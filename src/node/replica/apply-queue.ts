@@ -50,7 +50,7 @@ export class ApplyQueue {
   /** Set while a snapshot is being installed. */
   paused = false;
   /** Set while a checkpoint must finish before the next entry. `throttle(0)` clears it. */
-  held = false;
+  awaitsCheckpoint = false;
   /** After each slice, applying pauses for this multiple of the slice's duration. */
   #throttle = 0;
   #pausedUntil = 0;
@@ -86,10 +86,10 @@ export class ApplyQueue {
 
   /** Sets the throttle factor. 0 also ends the current pause. */
   throttle(factor: number): void {
-    const ended = factor === 0 && (this.#throttle > 0 || this.held);
+    const ended = factor === 0 && (this.#throttle > 0 || this.awaitsCheckpoint);
     this.#throttle = factor;
     if (!ended) return;
-    this.held = false;
+    this.awaitsCheckpoint = false;
     // A pause may last minutes, and its timer would keep the process alive.
     if (this.#timer !== null) this.#options.timers.cancel(this.#timer);
     this.#timer = null;
@@ -101,7 +101,8 @@ export class ApplyQueue {
    * will.
    */
   ready(): boolean {
-    if (this.entries.length === 0 || this.#applying || this.paused || this.held) return false;
+    if (this.entries.length === 0 || this.#applying || this.paused || this.awaitsCheckpoint)
+      return false;
     const { clock, gatherMs, isAwaited } = this.#options;
     if (this.#throttle > 0) {
       const pauseMs = this.#pausedUntil - clock.monotonicMs();
@@ -133,7 +134,12 @@ export class ApplyQueue {
     const until = from + SLICE_MS;
     this.#now = from;
     do this.#next();
-    while (this.entries.length > 0 && !this.#applying && !this.held && this.#now < until);
+    while (
+      this.entries.length > 0 &&
+      !this.#applying &&
+      !this.awaitsCheckpoint &&
+      this.#now < until
+    );
     if (!this.#applying) this.#throttleFrom(from);
     if (this.entries.length > 0) return this.#now < until;
     this.#bytes = 0;

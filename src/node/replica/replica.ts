@@ -94,7 +94,7 @@ export class Replica {
   /** When the leader last reported a long write. */
   #longWriteAt = -Infinity;
   /** Since when some database has been held. */
-  #heldSince = Infinity;
+  #indexCheckSince = Infinity;
   /** The term that is durable in the log store. */
   #storedTerm: number;
 
@@ -218,7 +218,7 @@ export class Replica {
       history: hooks.history,
       firstIndex: options.firstReadIndex,
       isStalled: () => this.isBehindLongEntry,
-      waitsForHeld: () => this.#waitsForHeld(),
+      waitsForIndexCheck: () => this.#waitsForIndexCheck(),
       isCatchingUp: () => options.availability.isCatchingUp,
       elsewhere: () =>
         this.isBehindLongEntry || options.availability.isCatchingUp ? hooks.leaderReads() : null,
@@ -331,16 +331,16 @@ export class Replica {
   get areWritesDelayed(): boolean {
     if (this.diskHealth.delaysWrites) return true;
     if (this.raft.leader === 0) return false;
-    if (this.isBusyLocally || this.slowLink !== '' || this.#waitsForHeld()) return true;
+    if (this.isBusyLocally || this.slowLink !== '' || this.#waitsForIndexCheck()) return true;
     return this.clock.now() - this.#longWriteAt < this.#options.timing.electionMs;
   }
 
   /** Calls wait for a held database as for a long write, but not for ever: the leader may be unable to check it. */
-  #waitsForHeld(): boolean {
+  #waitsForIndexCheck(): boolean {
     const now = this.clock.now();
-    const isAnyHeld = this.stateMachine.databases.held.length > 0;
-    this.#heldSince = isAnyHeld ? Math.min(this.#heldSince, now) : Infinity;
-    return isAnyHeld && now - this.#heldSince < this.#options.limits.maxRequestTimeoutMs;
+    const isAnyWaiting = this.stateMachine.databases.awaitingIndexCheck.length > 0;
+    this.#indexCheckSince = isAnyWaiting ? Math.min(this.#indexCheckSince, now) : Infinity;
+    return isAnyWaiting && now - this.#indexCheckSince < this.#options.limits.maxRequestTimeoutMs;
   }
 
   /** Whether elections are suspended because the leader may be busy with a command marked `slow`. */
@@ -506,7 +506,7 @@ export class Replica {
   #execute(effects: Effects): void {
     const { hooks } = this.#options;
     if (effects.softState) this.#roleChanged(effects.softState);
-    this.leases.held.guard?.();
+    this.leases.own.guard?.();
     const sender = this.#pacer ?? hooks;
     for (const message of effects.messages) {
       const stamped = this.leases.grants.stamp(message);
@@ -519,7 +519,7 @@ export class Replica {
       if (entryIsSlow(entry)) this.#slowEntryCommitted();
     }
     for (const grant of effects.reads) {
-      this.leases.held.granted(grant);
+      this.leases.own.granted(grant);
       this.reads.granted(grant);
     }
     for (const context of effects.readsDropped) this.reads.dropped(context);
@@ -655,7 +655,7 @@ export class Replica {
   // What reads wait for.
 
   #hasReaders(): boolean {
-    return this.reads.live.queries > 0 || this.applyWaiters.length > 0 || this.leases.held.isHeld;
+    return this.reads.live.queries > 0 || this.applyWaiters.length > 0 || this.leases.own.isHeld;
   }
 
   /** See `ReadDeps`. A leader's log ends in its own term, so applying all of it satisfies rule L1 and leaves no membership change open. */
@@ -669,7 +669,7 @@ export class Replica {
   /** See `ReadDeps`. */
   #leasedIndex(database: DatabaseId | null): LogIndex | null {
     if (this.isBelowFloor) return null;
-    const last = this.leases.held.admit(this.raft);
+    const last = this.leases.own.admit(this.raft);
     if (last === null || database === null) return last;
     return this.#lastEntryFor(database, last);
   }
@@ -701,8 +701,8 @@ export class Replica {
   }
 
   /** Stops applying until `throttleApplying(0)`. */
-  holdApplying(): void {
-    this.#applyQueue.held = true;
+  awaitCheckpoint(): void {
+    this.#applyQueue.awaitsCheckpoint = true;
   }
 
   /**

@@ -55,8 +55,8 @@ function queueNumbers(node: Node): Numbers {
   return {
     writes_pending: proposals.pending,
     reads_pending: reads.pending,
-    read_lease_held: Number(leases.held.readIndex(raft) !== null),
-    read_lease_reads_total: leases.held.reads,
+    read_lease_held: Number(leases.own.readIndex(raft) !== null),
+    read_lease_reads_total: leases.own.reads,
     live_queries: reads.live.queries,
     live_queries_parked: reads.live.parked,
     live_query_bytes: reads.live.bytes,

@@ -200,7 +200,7 @@ export class Checkpointer {
     const { replica } = this.#node;
     if (replica.replay === null) return;
     this.consider();
-    if (this.#running) replica.holdApplying();
+    if (this.#running) replica.awaitCheckpoint();
   }
 
   /**

@@ -177,7 +177,7 @@ export class Executor {
     const { applyWaiters, raft } = this.#host.replica;
     const take = (): void =>
       betweenEntries(holder, () => {
-        if (holder.machine.isHeld) this.#whenReleased(holder, take);
+        if (holder.machine.awaitsIndexCheck) this.#whenReleased(holder, take);
         else this.send(holder, { type: 'snapshotTaken', snapshot: snapshotOf(holder.machine) });
       });
     if (holder.mode !== 'readonly') applyWaiters.wait(Math.max(this.#floor, raft.commit), take);
@@ -192,7 +192,7 @@ export class Executor {
     const { state } = holder;
     this.#host.options.platform.timers.after(HELD_POLL_MS, () => {
       if (holder.state !== state) return;
-      if (holder.machine.isHeld) this.#whenReleased(holder, run);
+      if (holder.machine.awaitsIndexCheck) this.#whenReleased(holder, run);
       else run();
     });
   }
@@ -240,7 +240,7 @@ export class Executor {
   }
 
   #granted(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void {
-    if (holder.machine.isHeld) {
+    if (holder.machine.awaitsIndexCheck) {
       // The rebuild of an index needs the lock.
       const { lock } = holder.database;
       lock.release(holder, inherited, false);
@@ -339,7 +339,7 @@ function betweenEntries(holder: Holder, run: () => void): void {
 /** Whether its snapshot precedes a switch, and may have an index that needs a rebuild or has had one. */
 function hasOutdatedIndexes({ snapshot, machine }: Transaction): boolean {
   if (snapshot?.engineName === machine.engineName) return false;
-  return machine.isHeld || machine.schema?.changedAt() !== snapshot?.schemaAt;
+  return machine.awaitsIndexCheck || machine.schema?.changedAt() !== snapshot?.schemaAt;
 }
 
 /** Must be called between two entries. The caller closes `pages`. */

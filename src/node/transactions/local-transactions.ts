@@ -23,7 +23,7 @@ export class LocalTransactions {
 
   /** Takes over a step of a local transaction. Returns false if the step is for the leader. */
   take(write: PendingWrite, body: Uint8Array): boolean {
-    const mayBegin = this.#host.replica.leases.held.durationMs > 0;
+    const mayBegin = this.#host.replica.leases.own.durationMs > 0;
     if (write.origin !== 0 || (this.#gate === null && !mayBegin)) return false;
     const step = decodeOrNull(body);
     if (step === null) return false;

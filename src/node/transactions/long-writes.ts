@@ -122,7 +122,7 @@ export class LongWrites {
   /** In log order. The first is the one that runs. */
   #jobs: Job[] = [];
   /** The jobs that wait for the release of the database. */
-  #held: Job[] = [];
+  #afterIndexCheck: Job[] = [];
   #postponed: PendingWrite[] = [];
   #hasLock = false;
   #isClosed = false;
@@ -148,7 +148,7 @@ export class LongWrites {
 
   /** The number of deferred and postponed writes, apart from the current one. */
   get waiting(): number {
-    const jobs = this.#jobs.length + this.#held.length;
+    const jobs = this.#jobs.length + this.#afterIndexCheck.length;
     return jobs + this.#postponed.length - Number(this.current !== null);
   }
 
@@ -196,7 +196,7 @@ export class LongWrites {
   }
 
   #find({ session, sequence, key }: CommandHeader): Job | undefined {
-    return [...this.#held, ...this.#jobs].find(({ command }) => {
+    return [...this.#afterIndexCheck, ...this.#jobs].find(({ command }) => {
       if (session !== 0 && command.session === session && command.sequence === sequence)
         return true;
       if (key === undefined || command.key === undefined) return false;
@@ -220,7 +220,7 @@ export class LongWrites {
   /** Called periodically. Stops a trial for which no caller waits any longer. */
   check(now: number): void {
     if (!this.#hasLock) this.#postponed = this.#postponed.filter(isWaiting);
-    if (this.waiting > 0 && !this.#machine.isHeld) this.#reserve(false);
+    if (this.waiting > 0 && !this.#machine.awaitsIndexCheck) this.#reserve(false);
     const job = this.#jobs[0];
     if (job && !job.isResolved && !needsTrial(job)) this.#discard?.();
     const { proposals, stateMachine } = this.#host.replica;
@@ -244,8 +244,8 @@ export class LongWrites {
     this.#lock.reserve(() => {
       if (this.#isClosed) return;
       this.#postponed = this.#postponed.filter(isWaiting);
-      const hasJobs = this.#jobs.length + this.#held.length > 0;
-      if (mayPromote && !hasJobs && this.#postponed.length > 0 && !this.#machine.isHeld)
+      const hasJobs = this.#jobs.length + this.#afterIndexCheck.length > 0;
+      if (mayPromote && !hasJobs && this.#postponed.length > 0 && !this.#machine.awaitsIndexCheck)
         this.#promote(this.#postponed.shift()!);
       this.#next();
     });
@@ -268,15 +268,16 @@ export class LongWrites {
   #next(): void {
     if (this.#isClosed) return;
     const { proposals, stateMachine } = this.#host.replica;
-    const { isHeld } = this.#machine;
-    if (isHeld) {
+    const { awaitsIndexCheck } = this.#machine;
+    if (awaitsIndexCheck) {
       for (const job of this.#jobs) if (!isMaintenance(job)) this.#hold(job);
       this.#jobs = this.#jobs.filter(isMaintenance);
-    } else this.#jobs.unshift(...this.#held.splice(0));
+    } else this.#jobs.unshift(...this.#afterIndexCheck.splice(0));
     const job = this.#jobs[0];
     if (job === undefined) {
       this.#hasLock = false;
-      if (!isHeld) for (const write of this.#postponed.splice(0)) proposals.enqueue(write);
+      if (!awaitsIndexCheck)
+        for (const write of this.#postponed.splice(0)) proposals.enqueue(write);
       this.#lock.unreserve();
       return;
     }
@@ -294,7 +295,7 @@ export class LongWrites {
   #hold(job: Job): void {
     this.#forget(job);
     job.status = null;
-    this.#held.push(job);
+    this.#afterIndexCheck.push(job);
   }
 
   /** The estimate of a write's CPU time can be too low. Without a record, every retry would then reset the leader again. */
@@ -479,7 +480,7 @@ export class LongWrites {
     this.#isClosed = true;
     if (this.#jobs[0]) this.#forget(this.#jobs[0]);
     this.#discard?.();
-    const jobs = [...this.#held.splice(0), ...this.#jobs.splice(0)];
+    const jobs = [...this.#afterIndexCheck.splice(0), ...this.#jobs.splice(0)];
     return [...jobs.flatMap(({ writes }) => writes), ...this.#postponed.splice(0)];
   }
 }

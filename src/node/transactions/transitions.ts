@@ -529,7 +529,7 @@ function awaitLock(transaction: Transaction, work: Work): Effect[] {
 }
 
 function isLarge({ pages }: Snapshot): boolean {
-  return pages.bytesHeld > LONG_PAGE_BYTES;
+  return pages.occupiedBytes > LONG_PAGE_BYTES;
 }
 
 /** Whether another write may come between the snapshot of a transaction and its commit. */

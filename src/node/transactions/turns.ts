@@ -113,5 +113,5 @@ function hasTurn(holder: Holder): holder is Transaction & { readonly turn: Turn 
 }
 
 function isLarge({ view, snapshot }: Transaction): boolean {
-  return view.isInThread || (snapshot?.pages.bytesHeld ?? 0) > LARGE_BYTES;
+  return view.isInThread || (snapshot?.pages.occupiedBytes ?? 0) > LARGE_BYTES;
 }

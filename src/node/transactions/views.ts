@@ -148,7 +148,7 @@ class Lane {
     if (isSlow && !isEvicted) draft.reruns = Infinity;
     if (progress === undefined) return;
     const { pages } = must(snapshot);
-    if (pages.bytesHeld <= draft.maxBytes) {
+    if (pages.occupiedBytes <= draft.maxBytes) {
       draft.progress = progress;
       draft.statements = transcript.length;
     } else {

@@ -52,7 +52,7 @@ test.each([
   ['a bare lock', named('B', 'lock'), true, {}, false],
   ['a transaction, if it is not current', B, false, {}, false],
   ['a transaction, if it has expired', B, true, { isExpired: true }, false],
-  ['a transaction, if it is large', B, true, { bytesHeld: 1024 * 1024 }, false],
+  ['a transaction, if it is large', B, true, { occupiedBytes: 1024 * 1024 }, false],
 ])('whether a snapshot passes to %s', (_, next, isCurrent, pages, isPassed) => {
   const { lock, drain } = setUp();
   const snapshot = fakeSnapshot();

@@ -112,7 +112,9 @@ export class WriteLock<Holder extends Holding> {
     if (this.#reserved !== null || this.#chain >= CHAIN_MAX) return false;
     // A holder that admits writes must still see those that preceded its arrival.
     const needed = next.admitsWrites ? this.#writesAtArrival.get(next)! : this.#otherWrites;
-    return needed <= this.#writesAtSnapshot && !pages.isExpired && pages.bytesHeld < CHAIN_BYTES;
+    return (
+      needed <= this.#writesAtSnapshot && !pages.isExpired && pages.occupiedBytes < CHAIN_BYTES
+    );
   }
 
   /** Makes the next holder wait for the log. */

@@ -86,8 +86,8 @@ export class VolatileGroup {
    */
   isCurrent(): boolean {
     const { replica: main } = this.#node;
-    const own = this.replica.leases.held.admit(this.replica.raft);
-    const ofMain = main.leases.held.admit(main.raft);
+    const own = this.replica.leases.own.admit(this.replica.raft);
+    const ofMain = main.leases.own.admit(main.raft);
     if (own === null || own > this.replica.applied) return false;
     if (ofMain === null || ofMain > main.applyWaiters.applied) return false;
     return this.#currentEpoch()[0] === this.links.epoch;

@@ -95,7 +95,7 @@ export class VolatileReplica implements TransferReplica {
       timers: platform.timers,
       now: () => this.clock.now(),
       membership: () => this.raft.membership,
-      isAwaited: () => this.pending > 0 || this.leases.held.isHeld,
+      isAwaited: () => this.pending > 0 || this.leases.own.isHeld,
       send: (message) => this.traffic?.send(message),
     });
     this.proposals = new Proposals({
@@ -268,7 +268,7 @@ export class VolatileReplica implements TransferReplica {
     for (const { token } of effects.writes) this.raft.storageDone(token);
     for (const entry of effects.committed) committed.push(entry);
     for (const grant of effects.reads) {
-      this.leases.held.granted(grant);
+      this.leases.own.granted(grant);
       this.reads.granted(grant);
     }
     if (effects.readsDropped.length > 0) this.reads.askAgain();

@@ -44,7 +44,7 @@ export interface PendingWrite {
   /** The follower that forwarded it, or 0. */
   origin: ReplicaId;
   /** The leader's response, while this follower waits to apply its entry. */
-  held: CommandOutcome | null;
+  earlyOutcome: CommandOutcome | null;
   /** The session of this node that assigned `sequence`, if any. */
   readonly own: SessionCursor | null;
   readonly sequence: number;

@@ -49,7 +49,7 @@ export class PendingWrites {
       isRemote: false,
       isRenewal: false,
       origin: 0,
-      held: null,
+      earlyOutcome: null,
       own,
       sequence,
       attempts: 0,

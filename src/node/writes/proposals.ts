@@ -547,7 +547,7 @@ export class Proposals {
     if (!write) return;
     const isFinal = outcome.ok || outcome.index > 0;
     if (isFinal) {
-      write.held = outcome;
+      write.earlyOutcome = outcome;
       this.#answerEarly(write, false);
       if (write.done) this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
       return;
@@ -568,10 +568,10 @@ export class Proposals {
    */
   #answerEarly(write: PendingWrite, isDue: boolean): void {
     const { long } = this.#options;
-    if (!write.done || write.held === null || !long) return;
+    if (!write.done || write.earlyOutcome === null || !long) return;
     const skipsReplica = write.isRemote && long.isCatchingUp?.();
     if (!skipsReplica) {
-      const mayBeStep = write.held.ok && write.held.result.type === 'statements';
+      const mayBeStep = write.earlyOutcome.ok && write.earlyOutcome.result.type === 'statements';
       const isStalled = long.isStalled();
       // Most writes return here, without being decoded.
       if (!isStalled && !mayBeStep) return;
@@ -581,8 +581,8 @@ export class Proposals {
       const canWait = !isDue && !long.isDiskStuck?.();
       if (isSql && canWait) return;
     }
-    long.answeredEarly(write.held.index);
-    this.answer(write, write.held);
+    long.answeredEarly(write.earlyOutcome.index);
+    this.answer(write, write.earlyOutcome);
   }
 
   // Leader changes and snapshots.
@@ -639,8 +639,8 @@ export class Proposals {
   closeGate(): void {
     const gate = this.#gate;
     this.#gate = null;
-    const held = gate?.close() ?? [];
-    for (const write of held) this.#requeue(write);
+    const waiting = gate?.close() ?? [];
+    for (const write of waiting) this.#requeue(write);
   }
 
   /** A snapshot replaced the log up to `index`. The writes of those entries are resent (rule S9). */
@@ -697,7 +697,7 @@ export class Proposals {
   abandon(write: PendingWrite, error: (outcome: 'unknown' | 'not-applied') => QuorliteError): void {
     if (!write.done) return;
     this.#hasAbandoned = true;
-    const awaitsLeader = !this.#isLeader && write.held === null;
+    const awaitsLeader = !this.#isLeader && write.earlyOutcome === null;
     if (write.attempts === 0) write.batches?.withdrawn();
     else if (awaitsLeader) this.#withdrawn.push(write);
     const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';

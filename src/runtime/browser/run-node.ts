@@ -21,7 +21,7 @@ import { withLocalTimeZone } from '../../node/time-zone-service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../platform/logger.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
 import { speedUpCrc32c } from '../../util/crc32c.ts';
@@ -54,7 +54,7 @@ import { nodeAddress } from './storage/locations.ts';
 import { openOpfs } from './storage/opfs-storage.ts';
 import { publishApplied } from './tabs/applied-channel.ts';
 
-export type BrowserEngines = HeldEngines & Pick<PartOptions, 'downloadPrevious'>;
+export type BrowserEngines = AvailableEngines & Pick<PartOptions, 'downloadPrevious'>;
 
 export interface HostedNode extends Lifecycle {
   readonly id: number;

@@ -10,8 +10,8 @@ import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { type Api, createApi } from '../../api/app.ts';
+import { chargedResponse } from '../../api/charged-response.ts';
 import type { Call, RequestEnvironment } from '../../api/context.ts';
-import { heldResponse } from '../../api/held-response.ts';
 import type { ApiRequest } from '../../api/http-types.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { refuseMalformed, serveRequests } from './requests.ts';
@@ -176,7 +176,7 @@ test('a buffered body can be read as a stream, and a disconnect aborts the signa
 /** A response of a token that does not end, with a body that never arrives. */
 function heldFor(request: ApiRequest, claim = { close() {} }): Response {
   const call = { caller: { onEnd: () => () => {} }, claim, request } as unknown as Call<unknown>;
-  return heldResponse(call, new Response(new ReadableStream()));
+  return chargedResponse(call, new Response(new ReadableStream()));
 }
 
 test('a streamed response that was cut fails if no server cancels it', async () => {
@@ -219,7 +219,7 @@ test.each([
   };
   async function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Response> {
     const call = { caller, claim: { close() {} }, request } as unknown as Call<unknown>;
-    return heldResponse(call, new Response(new ReadableStream()), environment?.outgoing);
+    return chargedResponse(call, new Response(new ReadableStream()), environment?.outgoing);
   }
   const server = await serve({ fetch: answer, handle: answer });
   const text = await exchange(server, requestText('GET /', [`host: ${host}`], ''));

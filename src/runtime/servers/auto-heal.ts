@@ -7,14 +7,14 @@ import { checkQuorumWithout } from '../../node/members/auto-heal-check.ts';
 import type { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../platform/logger.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { rawFolder } from './files.ts';
 import { moveAside } from './move-aside.ts';
 import type { DiskFolder, OpenStorage } from './storage.ts';
 
-export interface HealOptions extends HeldEngines {
+export interface HealOptions extends AvailableEngines {
   readonly resolved: ResolvedConfig;
   readonly url: string;
   readonly platform: Platform;

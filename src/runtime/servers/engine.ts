@@ -13,7 +13,7 @@ import { loadOtherBuild } from '../../../wasm/load/other-build.ts';
 import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
 import { instrument } from '../../../wasm/meter/instrument.ts';
 import type { EngineSource } from '../../config/node-config.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { type EngineConfig, includesPrevious, withPrevious } from '../previous-engine.ts';
 
@@ -52,7 +52,7 @@ export async function loadEngine(engine: EngineSource): Promise<Engine> {
   }
 }
 
-export async function loadEngines(config: EngineConfig): Promise<HeldEngines> {
+export async function loadEngines(config: EngineConfig): Promise<AvailableEngines> {
   const engine = await loadEngine(config.engine);
   const held = { engine, extraEngines: await Promise.all(config.extraEngines.map(loadEngine)) };
   if (!includesPrevious(config)) return held;

@@ -18,14 +18,14 @@ import { openObserver } from '../../observer/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { Logger } from '../../platform/logger.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import type { EventGuard } from './event-guard.ts';
 import { findWebSocket } from './find-websocket.ts';
 import { withScratch } from './reader-threads.ts';
 
-export interface ObserverParts extends HeldEngines {
+export interface ObserverParts extends AvailableEngines {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
   readonly logger: Logger;

@@ -29,7 +29,7 @@ import { openInspectedNode } from '../../node/service.ts';
 import { withLocalTimeZone } from '../../node/time-zone-service.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { Dialer, Link } from '../../platform/links.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
@@ -135,7 +135,7 @@ function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engin
   return inPlace && engine.pageHash !== undefined;
 }
 
-interface Parts extends OperationsOptions, HeldEngines {
+interface Parts extends OperationsOptions, AvailableEngines {
   readonly driver: ServerDriver;
   readonly timers: TimerScope;
   readonly guard: EventGuard;

@@ -16,7 +16,7 @@ import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../platform/logger.ts';
-import type { HeldEngines } from '../../state-machine/contract.ts';
+import type { AvailableEngines } from '../../state-machine/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import { openRowBacking } from '../../storage/page-backing/rows.ts';
@@ -130,7 +130,12 @@ export function openObject(
   storage: ObjectStorage,
   ownsAlarm: boolean = false,
   sql: RowStorage = storage.sql,
-): HeldEngines & { platform: Platform; logger: Logger; monitor: Monitor; storage: NodeStorage } {
+): AvailableEngines & {
+  platform: Platform;
+  logger: Logger;
+  monitor: Monitor;
+  storage: NodeStorage;
+} {
   const platform = createWorkerdPlatform(storage, ownsAlarm ? resolved.cpuMs : 0);
   const logger = openLog(resolved, platform, {
     format: 'json',

@@ -865,7 +865,7 @@ export class Database {
       ...this.#transaction.stats,
       leftEntries: this.#offloadedEntries,
       engineBytes: this.#transaction.engineBytes,
-      pageBytes: this.store.bytesHeld,
+      pageBytes: this.store.occupiedBytes,
     };
   }
 

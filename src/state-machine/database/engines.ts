@@ -14,7 +14,7 @@ import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { Op } from '../../wire/operation.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
-import type { HeldEngines, StateMachine } from '../contract.ts';
+import type { AvailableEngines, StateMachine } from '../contract.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
 
@@ -37,19 +37,19 @@ export function engineOf({ id }: Engine): string {
 }
 
 /** The names of a node's engines, starting with its option `engine`. */
-export function engineNames({ engine, extraEngines = [] }: HeldEngines): string[] {
+export function engineNames({ engine, extraEngines = [] }: AvailableEngines): string[] {
   return [...new Set([engine, ...extraEngines].map(engineOf))];
 }
 
 export function findEngine(
-  { engine, extraEngines = [] }: HeldEngines,
+  { engine, extraEngines = [] }: AvailableEngines,
   name: string,
 ): Engine | undefined {
   return [engine, ...extraEngines].find((one) => engineOf(one) === name);
 }
 
 /** Whether a thread can load each of the engines. */
-export function runsInThreads({ engine, extraEngines = [] }: HeldEngines): boolean {
+export function runsInThreads({ engine, extraEngines = [] }: AvailableEngines): boolean {
   return [engine, ...extraEngines].every(({ parts }) => parts !== undefined);
 }
 
@@ -82,10 +82,14 @@ export function needsEngine(entry: Entry): boolean {
 }
 
 /** `what` needs the engine `name`, which this node lacks. */
-export function missingEngine(what: string, name: string, held: HeldEngines): QuorliteError {
+export function missingEngine(
+  what: string,
+  name: string,
+  available: AvailableEngines,
+): QuorliteError {
   return new QuorliteError(
     'ENGINE_MISMATCH',
-    `${what} needs the engine ${name}, but this node has only ${engineNames(held).join(' and ')}`,
+    `${what} needs the engine ${name}, but this node has only ${engineNames(available).join(' and ')}`,
     { hint: 'no data was lost: add that engine to extraEngines, and start again' },
   );
 }

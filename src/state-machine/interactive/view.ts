@@ -258,7 +258,7 @@ export class View {
     try {
       // COMMIT is not metered.
       if (keep && opening.level >= Since.fuel && context.hasWritten) flushVirtualTables(writer);
-      const isLarge = pages.target.bytesHeld > settings.softMemoryBytes / 2;
+      const isLarge = pages.target.occupiedBytes > settings.softMemoryBytes / 2;
       const own = Math.max(writer.endCommand().steps, Math.floor(writer.usedFuel / FUEL_PER_STEP));
       const steps = own + (opening.progress?.steps ?? 0);
       const isSlow = steps > settings.softSteps / 2 || keys.mustCheck || isLarge;

@@ -39,7 +39,7 @@ import * as Since from '../../wire/since.ts';
 import { outOfOrder } from '../../wire/write-order.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { FeatureOpName } from '../features.ts';
-import { heldError } from '../held.ts';
+import { indexCheckError } from '../index-check-error.ts';
 import { admitScope } from '../modules/tokens.ts';
 import { isDeferred, isPostponed, isPostponement, isUnresolved, postponed } from './deferral.ts';
 import { hashOf } from './deleted-keys.ts';
@@ -265,9 +265,9 @@ export class Admission implements AdmittedEntry {
     const isMaintenance = extras?.maxSteps === MAINTENANCE_STEPS;
     const forbidden = target.protectionRefusal?.(this, ordinal);
     let refusal = forbidden ?? target.refusal(op, isMaintenance) ?? this.#misplaced(op);
-    const isHeld = isPostponement(refusal);
+    const awaitsIndexCheck = isPostponement(refusal);
     // A resolution cannot be proposed again.
-    if (isHeld && this.long !== null) refusal = heldError();
+    if (awaitsIndexCheck && this.long !== null) refusal = indexCheckError();
     // The deletion of a database resolves its deferred writes.
     const resolves = extras?.resolution !== undefined || target.isAbsent;
 
@@ -312,7 +312,7 @@ export class Admission implements AdmittedEntry {
       this.#route(ordinal);
       return;
     }
-    const isDenied = forbidden !== undefined || isHeld || refusal?.code === 'READ_ONLY';
+    const isDenied = forbidden !== undefined || awaitsIndexCheck || refusal?.code === 'READ_ONLY';
     if (isDenied) this.skips++;
     this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
     this.outcomes[ordinal] = { ok: false, index: this.#index, error };

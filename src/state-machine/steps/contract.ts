@@ -59,7 +59,7 @@ export interface Step {
 
   // At any time.
 
-  /** Whether the database is held: it runs only maintenance statements. Writes are postponed and reads wait until it is released. */
+  /** Whether the database awaits the check of its indexes: it runs only maintenance statements. Writes are postponed and reads wait until it is released. */
   holdsSql?(database: DatabaseState): boolean;
   /** The size of the database, while this step stores pages of its own after the last one. */
   pageCount?(database: DatabaseState): number | undefined;

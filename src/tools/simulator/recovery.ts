@@ -68,7 +68,7 @@ export class RecoveryDrill {
       options: { ...given.options, role: 'voter', openBackups: undefined, sendWebhooks: undefined },
     } as const;
     for (const machine of machines) {
-      machine.held = true;
+      machine.staysDown = true;
       machine.process.kill();
     }
     const host = run.world.createProcess('successor');

@@ -50,7 +50,7 @@ async function start(kind: string = 'remote') {
   /** Keeps the follower as if behind a long write, so that it relies on the leader, until the result is called. */
   function stall(): () => void {
     const { replica } = cluster.member(follower).service.inside as Node;
-    replica.holdApplying();
+    replica.awaitCheckpoint();
     const stalled = vi.spyOn(replica, 'isApplyStalled', 'get').mockReturnValue(true);
     return () => {
       stalled.mockRestore();
@@ -166,7 +166,7 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
       const { cluster, follower, acme, pass, recreate } = await start(kind);
       await acme.execute(INSERT, ['old']);
       const { replica } = cluster.member(follower).service.inside as Node;
-      replica.holdApplying();
+      replica.awaitCheckpoint();
       await recreate();
       await pass(100);
       const leader = cluster.leader()!.service.inside as Node;

@@ -190,7 +190,7 @@ test('writes that are in flight during a switch run once and in order, around a 
   const switching = db.cluster.switchEngine(engineOf(CURRENT));
   let wasRebuildLong = false;
   for (let at = 0; at < 200; at++) {
-    wasRebuildLong ||= cluster.machine.isHeld && cluster.longWrite !== null;
+    wasRebuildLong ||= cluster.machine.awaitsIndexCheck && cluster.longWrite !== null;
     writes.push(local.execute(`INSERT INTO log VALUES (?, ${isCorrect})`, [at]));
     await cluster.wait(at < 100 ? 1 : 10);
   }
@@ -220,7 +220,7 @@ test('a new leader releases the calls that a switch has held', async () => {
   await cluster.switchEngine();
   const deleting = CALLS['a DELETE']!(db);
   await cluster.wait(20);
-  expect(cluster.machine.isHeld).toBe(true);
+  expect(cluster.machine.awaitsIndexCheck).toBe(true);
   cluster.elect().process.kill();
   expect(await cluster.do(deleting)).toBe(1);
 });
@@ -393,7 +393,7 @@ test('a database without a page for the mark stays held', async () => {
   await cluster.do(db.settings.set({ maxPageCount }));
   await cluster.switchOver();
   await cluster.wait(30_000);
-  expect(cluster.machine.isHeld).toBe(true);
+  expect(cluster.machine.awaitsIndexCheck).toBe(true);
   await cluster.do(db.settings.set({ maxPageCount: 2 * maxPageCount }));
   await expect(cluster.do(db.query(COUNT))).rejects.toMatchObject(REFUSED);
 });

@@ -216,7 +216,7 @@ describe('a node that is catching up', () => {
     const { replica } = cluster.opened(id).service.inside as Node;
     const remote = running.connectWith(connect, [id]);
     await remote.execute(INSERT, [0]);
-    replica.holdApplying();
+    replica.awaitCheckpoint();
     const embedded = codeOf(cluster.embedded(id).execute(INSERT, [1], { timeoutMs: 3000 }));
     await pass(1500);
     expect(await msOf(remote.execute(INSERT, [2]))).toBeLessThan(100);

@@ -373,7 +373,7 @@ describe('other reads', () => {
     const { world } = cluster;
     const db = cluster.embedded(3);
     keepReading(cluster, [3], 500);
-    (cluster.member(3).service.inside as Node).replica.holdApplying();
+    (cluster.member(3).service.inside as Node).replica.awaitCheckpoint();
     const write = cluster.embedded(1).execute('UPDATE t SET v = 1', [], { slow: true });
     await drive(world, write);
     const read = db.transaction((tx) => tx.queryValue(READ.sql), { mode: 'readonly' });

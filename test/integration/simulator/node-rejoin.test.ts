@@ -123,7 +123,7 @@ describe('a follower that needs a snapshot', () => {
     const scene = rejoining(5);
     const { replica } = scene.late.service.inside as Node;
     scene.writeUntil(0.9, scene.hasInstalled);
-    replica.holdApplying();
+    replica.awaitCheckpoint();
     scene.cluster.world.run(20_000);
     const { raft, stateMachine } = replica;
     const waiting = raft.entries(stateMachine.applied.index + 1, raft.lastIndex, Infinity);

@@ -64,7 +64,7 @@ test('a read does not delay a pending write, and sees it afterwards', async () =
 
 test('a read waits for a committed entry whose caller has left', async () => {
   const { world, replica, client, read } = await afterRound(1);
-  replica.holdApplying();
+  replica.awaitCheckpoint();
   const abort = new AbortController();
   const write = client.execute('INSERT INTO t VALUES (2)', [], { signal: abort.signal });
   world.runUntil(() => replica.applyBacklog > 0, 1000);

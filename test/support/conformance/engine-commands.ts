@@ -276,12 +276,16 @@ export function testEngineCommands(factory: EngineFactory): void {
       writer.setLimits(limits({ cachePages: 10 }));
       command(writer, () => all(writer, `${ENDLESS} INSERT INTO t(a) SELECT i FROM n LIMIT 3000`));
       const hash = store.hash();
-      const { epoch, bytesHeld } = store;
+      const { epoch, occupiedBytes } = store;
       writer.exec('BEGIN');
       all(writer, "UPDATE t SET a = printf('%.*c', 400, 'b')");
       expect(store.pendingPageCount).toBeGreaterThan(store.pageCount);
       writer.exec('ROLLBACK');
-      expect([store.hash(), store.epoch, store.bytesHeld]).toEqual([hash, epoch, bytesHeld]);
+      expect([store.hash(), store.epoch, store.occupiedBytes]).toEqual([
+        hash,
+        epoch,
+        occupiedBytes,
+      ]);
       expect(all(writer, 'PRAGMA integrity_check')).toEqual([['ok']]);
     });
   });

@@ -40,8 +40,8 @@ class FaultyStore implements PageStore {
   get pendingPageCount(): number {
     return this.#inner.pendingPageCount;
   }
-  get bytesHeld(): number {
-    return this.#inner.bytesHeld;
+  get occupiedBytes(): number {
+    return this.#inner.occupiedBytes;
   }
   hash(): string {
     return this.#inner.hash();

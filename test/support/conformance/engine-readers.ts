@@ -80,14 +80,14 @@ export function testEngineReaders(factory: EngineFactory): void {
       writer.exec('CREATE TABLE t(a)');
       const fill = `${ENDLESS} INSERT INTO t SELECT printf('%.*c', 1000, 'x') FROM n LIMIT 500`;
       all(writer, fill);
-      const held = store.bytesHeld;
+      const held = store.occupiedBytes;
       const cursor = readers.openReader().prepare('SELECT a FROM t')!;
       cursor.step();
       writer.exec("UPDATE t SET a = printf('%.*c', 1000, 'y')");
-      expect(store.bytesHeld).toBeGreaterThan(1.8 * held);
+      expect(store.occupiedBytes).toBeGreaterThan(1.8 * held);
       cursor.reset();
       writer.exec('UPDATE t SET a = a WHERE rowid = 1; INSERT INTO t VALUES (1)');
-      expect(store.bytesHeld).toBeLessThan(1.1 * held);
+      expect(store.occupiedBytes).toBeLessThan(1.1 * held);
     });
 
     test('slow cursors under random writes, DDL and VACUUM agree with a model', () => {

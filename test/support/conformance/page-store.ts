@@ -117,13 +117,13 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
       put(store, 2, 2);
       store.commit();
       const hash = store.hash();
-      const held = store.bytesHeld;
+      const held = store.occupiedBytes;
       put(store, 1, 9);
       put(store, 3, 9);
       store.truncate(1);
       store.abort();
       expect(store.hash()).toBe(hash);
-      expect(store.bytesHeld).toBe(held);
+      expect(store.occupiedBytes).toBe(held);
       expect([store.pageCount, store.pendingPageCount]).toEqual([2, 2]);
       expect([valueAt(store, 1, 1), valueAt(store, 1, 2)]).toEqual([1, 2]);
     });
@@ -188,15 +188,15 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
     test('released page versions are freed, including truncated pages', () => {
       for (let number = 1; number <= 20; number++) put(store, number, number);
       store.commit();
-      expect(store.bytesHeld).toBe(20 * PAGE_SIZE);
+      expect(store.occupiedBytes).toBe(20 * PAGE_SIZE);
       const pin = store.pin();
       for (let number = 1; number <= 20; number++) put(store, number, 100 + number);
       store.commit();
-      expect(store.bytesHeld).toBe(40 * PAGE_SIZE);
+      expect(store.occupiedBytes).toBe(40 * PAGE_SIZE);
       store.truncate(5);
       store.commit();
       pin.release();
-      expect(store.bytesHeld).toBe(5 * PAGE_SIZE);
+      expect(store.occupiedBytes).toBe(5 * PAGE_SIZE);
     });
 
     test('changedSince names the pages written after an epoch, ascending; 0 is every page', () => {
@@ -340,14 +340,14 @@ export function testPageStore(name: string, factory: PageStoreFactory): void {
         expect(pinned(pin)).toEqual(Array.from({ length: pages }, (_, i) => i + 1));
         pin.release();
         expect(store.stats?.()['pageCacheBytes']).toBeLessThanOrEqual(cacheBytes!);
-        expect(store.bytesHeld).toBe(pages * PAGE_SIZE);
+        expect(store.occupiedBytes).toBe(pages * PAGE_SIZE);
       });
 
       test('an open transaction larger than the cache commits whole, or leaves nothing', () => {
         const pages = 3 * cachePages;
         for (let number = 1; number <= pages; number++) put(store, number, number);
         store.abort();
-        expect([store.pageCount, store.bytesHeld]).toEqual([0, 0]);
+        expect([store.pageCount, store.occupiedBytes]).toEqual([0, 0]);
         for (let round = 1; round <= 2; round++) {
           for (let number = 1; number <= pages; number++) put(store, number, round * 1000 + number);
         }
@@ -438,6 +438,6 @@ function agreesWithModel(
   }
   for (const { pin } of pins) pin.release();
   store.abort();
-  expect(store.bytesHeld).toBeLessThanOrEqual(committed.length * PAGE_SIZE);
+  expect(store.occupiedBytes).toBeLessThanOrEqual(committed.length * PAGE_SIZE);
   store.close();
 }

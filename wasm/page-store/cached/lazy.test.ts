@@ -210,7 +210,7 @@ test('a start, a read and a small checkpoint read the same few bytes at any size
     database.bytesRead = 0;
     database.restart();
     expect(database.get(pages - 100)).toBe(7);
-    expect(database.store.bytesHeld).toBe(pages * PAGE_SIZE);
+    expect(database.store.occupiedBytes).toBe(pages * PAGE_SIZE);
     database.fill(1, 8);
     return database.bytesRead;
   });
@@ -225,7 +225,7 @@ test('a scan frees the page table behind it', () => {
   database.bytesRead = 0;
   expect(database.get(1)).toBe(7);
   expect(database.bytesRead).toBe(2 * PAGE_SIZE);
-  expect(database.store.bytesHeld).toBe(1500 * PAGE_SIZE);
+  expect(database.store.occupiedBytes).toBe(1500 * PAGE_SIZE);
 });
 
 test('pages that were truncated stay zero while the checkpoint still has them', () => {

@@ -139,8 +139,8 @@ class CachedPageStore extends VersionedPageStore<CachedSlots> {
     return this.slots.failure;
   }
 
-  override get bytesHeld(): number {
-    return super.bytesHeld + this.#unmappedPages * PAGE_SIZE;
+  override get occupiedBytes(): number {
+    return super.occupiedBytes + this.#unmappedPages * PAGE_SIZE;
   }
 
   stats(): { readonly [name: string]: number } {

@@ -122,7 +122,9 @@ test.each([
         for (const { pin } of pins) pin.exceeds!(4 * PAGE_SIZE);
         for (const { pin } of pins) pin.release();
         shared.commit();
-        expect([store.bytesHeld, shared.admittedBytes, shared.retaining.size]).toEqual([0, 0, 0]);
+        expect([store.occupiedBytes, shared.admittedBytes, shared.retaining.size]).toEqual([
+          0, 0, 0,
+        ]);
       }),
       { numRuns: ciOrCampaign(100, 5000) },
     );
@@ -138,7 +140,7 @@ test('the rewrites of a fork and of another volume add nothing to what a snapsho
   const pin = own.pin();
   rewrite(own, 1, 2);
   for (const volume of [fork, other, fork, other]) rewrite(volume, 10, 3);
-  expect(store.bytesHeld).toBe((30 + 1) * PAGE_SIZE);
+  expect(store.occupiedBytes).toBe((30 + 1) * PAGE_SIZE);
   expect([pin.exceeds!(PAGE_SIZE - 1), pin.exceeds!(PAGE_SIZE)]).toEqual([true, false]);
   expect(valueIn(pin.page(1))).toBe(1);
 });

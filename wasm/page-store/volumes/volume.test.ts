@@ -101,7 +101,7 @@ test('volumes with interleaved transactions, forks and pins behave like separate
       }
       expect([shared.used, store.hash()]).toEqual([0, hashText(0, 0)]);
       shared.commit();
-      expect(store.bytesHeld).toBe(0);
+      expect(store.occupiedBytes).toBe(0);
     }),
     { numRuns: 150 },
   );

@@ -136,8 +136,8 @@ export class Volume implements PageStore, PageTable {
     return this.#store.slabs;
   }
 
-  get bytesHeld(): number {
-    return this.#store.bytesHeld;
+  get occupiedBytes(): number {
+    return this.#store.occupiedBytes;
   }
 
   get failure(): Error | null {

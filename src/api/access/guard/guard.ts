@@ -213,7 +213,7 @@ export function thrownBy(run: () => void): QuorliteError | null {
  */
 export function runQueued<T>(
   queue: Queue | undefined,
-  { client, database, bytes, timeoutMs, isHeldUp }: Omit<Job, 'start' | 'refuse'>,
+  { client, database, bytes, timeoutMs, isDelayed }: Omit<Job, 'start' | 'refuse'>,
   run: (timeoutMs: number, done: Callback<T>) => () => void,
   done: Callback<T>,
 ): () => boolean {
@@ -235,7 +235,7 @@ export function runQueued<T>(
     }
   }
   const refuse = (error: QuorliteError): unknown => state === 'waits' && finish(error, null);
-  if (queue) queue.enter({ client, database, bytes, timeoutMs, isHeldUp, start, refuse });
+  if (queue) queue.enter({ client, database, bytes, timeoutMs, isDelayed, start, refuse });
   else start(timeoutMs);
   return () => {
     const hadStarted = state !== 'waits';

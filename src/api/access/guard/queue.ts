@@ -28,7 +28,7 @@ export interface Job {
   readonly bytes: number;
   readonly timeoutMs: number;
   /** If it returns true, the timeout restarts. */
-  readonly isHeldUp?: (() => boolean) | undefined;
+  readonly isDelayed?: (() => boolean) | undefined;
   /** Called with the remaining timeout. The job must call `Queue.leave` with its database and `bytes` when it finishes. */
   start(timeoutMs: number): void;
   refuse(error: QuorliteError): void;
@@ -165,7 +165,7 @@ export class Queue {
       this.#timer = null;
       const now = this.#platform.clock.monotonicMs();
       const expired = this.#waiting.takeAll((waiting) => {
-        if (waiting.job.isHeldUp?.()) waiting.deadline = now + waiting.job.timeoutMs;
+        if (waiting.job.isDelayed?.()) waiting.deadline = now + waiting.job.timeoutMs;
         return waiting.deadline <= now;
       });
       for (const { job } of expired) {

@@ -60,7 +60,7 @@ export class Quotas {
   readonly sessions: SessionGroup = new SessionGroup();
   readonly #context: SharedNode;
   readonly #limits: TokenLimits;
-  readonly #held = { connections: new Shares(), liveQueries: new Shares() };
+  readonly #inUse = { connections: new Shares(), liveQueries: new Shares() };
   readonly #transactions = new Map<string, OpenTransaction>();
 
   constructor(context: SharedNode, limits: TokenLimits) {
@@ -73,8 +73,8 @@ export class Quotas {
     const all = kind === 'connections' ? this.#context.limits.maxConnections : NODE_QUERIES;
     const max = this.#limits[kind] ?? Math.ceil(all / 2);
     const reserve = reserveAbove(this.#limits[kind], max);
-    if (!this.#held[kind].fits(database, 1, max, reserve)) throw quotaExceeded(kind, max);
-    return this.#held[kind].hold(database);
+    if (!this.#inUse[kind].fits(database, 1, max, reserve)) throw quotaExceeded(kind, max);
+    return this.#inUse[kind].hold(database);
   }
 
   /** Evicts a session if the token is at its limit. Returns the error if none is idle. */

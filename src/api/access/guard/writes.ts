@@ -158,7 +158,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
         database: queuedAs,
         bytes: bytes.length,
         timeoutMs,
-        isHeldUp: request.waitForLongWrites ? hasLongWrite : undefined,
+        isDelayed: request.waitForLongWrites ? hasLongWrite : undefined,
       },
       (leftMs, ran) => {
         const overRate = isUserWrite(bytes[0]) && thrownBy(() => meterWork(guard, database));

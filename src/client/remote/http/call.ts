@@ -55,7 +55,7 @@ export class HttpCall<T> {
   #latest: Attempt | undefined;
   #lastError: QuorliteError | undefined;
   /** The final error of one attempt, while another may still succeed. */
-  #heldError: QuorliteError | undefined;
+  #indexCheckError: QuorliteError | undefined;
   #stopTimer: (() => void) | undefined;
   #stopListening: (() => void) | undefined;
   /** Cancels the wait for a token or the backoff. */
@@ -102,7 +102,7 @@ export class HttpCall<T> {
     this.#deadline = clock.monotonicMs() + ms;
     this.#stopTimer = startTimer(clock.timers, Math.min(ms + graceMs, 2 ** 31 - 1), () => {
       const noToken = this.open.size === 0 && token instanceof TokenSource && token.problem;
-      const error = this.#heldError ?? noToken;
+      const error = this.#indexCheckError ?? noToken;
       this.fail(
         error
           ? withOutcome(error, this.outcome)
@@ -239,7 +239,7 @@ export class HttpCall<T> {
 
   /** A repetition may be refused only because the first attempt is running, so that one gets its time. */
   #giveUp(error: QuorliteError): void {
-    if (this.open.size > 0) this.#heldError = error;
+    if (this.open.size > 0) this.#indexCheckError = error;
     else this.fail(error);
   }
 }

@@ -3,10 +3,10 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { Driver } from '../../driver.ts';
 import { NestedSet } from '../../nested-set.ts';
 import { Pauses } from '../driver.ts';
-import { HeldCalls } from '../held-calls.ts';
 import { DEFAULT_REMOTE_LIMITS } from '../limits.ts';
 import { timedOut } from '../retry-policy.ts';
 import type { ClientRuntime } from '../runtime.ts';
+import { WaitingCalls } from '../waiting-calls.ts';
 import { webRuntime } from '../web-runtime.ts';
 import { perRequestDriver } from './driver.ts';
 
@@ -104,7 +104,7 @@ test('an idle request holds no timer', () => {
 
 test('a timer that cannot be cancelled does not fail a started write as not-applied', () => {
   const timeoutError = () => timedOut('not-applied', undefined);
-  const held = new HeldCalls({
+  const held = new WaitingCalls({
     clock: createRuntime(),
     limits: DEFAULT_REMOTE_LIMITS,
     timeoutError,

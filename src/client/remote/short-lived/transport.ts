@@ -17,7 +17,6 @@ import type { CallLimits, Driver, DriverQuery, WriteOutcome } from '../../driver
 import { asClientError } from '../../local-error.ts';
 import { JsonCall, ReadCall, WriteCall } from '../calls.ts';
 import { queryHeader } from '../driver.ts';
-import { HeldCalls } from '../held-calls.ts';
 import type { RemoteLimits } from '../limits.ts';
 import { openDispatcher } from '../open-dispatcher.ts';
 import type { ClientState } from '../per-request/client-state.ts';
@@ -26,6 +25,7 @@ import { needsMigration } from '../required-migration.ts';
 import { timedOut } from '../retry-policy.ts';
 import type { ClientClock } from '../runtime.ts';
 import { TokenSource } from '../token-source.ts';
+import { WaitingCalls } from '../waiting-calls.ts';
 import { type Encodings, encodeInFormats, inFormats, readFormats } from './formats.ts';
 import { type RequestOwner, type SingleCallPlan, SingleRequest } from './single-request.ts';
 
@@ -49,7 +49,7 @@ export class ShortLivedTransport implements RequestOwner {
   readonly #migration: MigrationRef | undefined;
   #connection: Driver | null = null;
   /** Only a session orders writes, so they wait while an earlier one is outside it. */
-  #heldWrites: HeldCalls | null = null;
+  #heldWrites: WaitingCalls | null = null;
   #isWriting = false;
   #isReleasing = false;
   #isClosed = false;
@@ -104,7 +104,7 @@ export class ShortLivedTransport implements RequestOwner {
       start(limits);
       return;
     }
-    this.#heldWrites ??= new HeldCalls({
+    this.#heldWrites ??= new WaitingCalls({
       clock: this.clock,
       limits: this.limits,
       timeoutError: () => timedOut('not-applied', undefined),

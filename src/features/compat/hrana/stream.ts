@@ -1,6 +1,6 @@
 /** A Hrana stream: a SQLite connection whose statements run on this node, within the limits of their request. */
 
-import { holdRows } from '../../../api/held-response.ts';
+import { chargeRows } from '../../../api/charged-response.ts';
 import { SqliteConnection } from '../../../client/connection/connection.ts';
 import { type Bound, bind } from '../../../client/connection/parameters.ts';
 import { isStepOfRebuild } from '../../../client/connection/rebuild-detection.ts';
@@ -156,7 +156,7 @@ export class Stream extends SqliteConnection<StatementResult, Executor> {
     this.attach({
       async run(bound, current) {
         const result = (await handle.run(bound, current.limits()))[0]!;
-        holdRows(current.call, result.rows, 'not-applied');
+        chargeRows(current.call, result.rows, 'not-applied');
         return result;
       },
       commit: async (current) => {

@@ -91,7 +91,7 @@ export class Overlay implements ReadableState {
 
   /** The bytes of the pages that pending writes have changed. */
   get bytes(): number {
-    return this.#pages.bytesHeld;
+    return this.#pages.occupiedBytes;
   }
 
   get wallMs(): number {

@@ -55,8 +55,11 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
   /** The statements that bring its copy up to date. Empty once this connection may have moved rows between the two. */
   #copyAgain: Bound[] = [];
   /** The DROP TABLE and CREATE TABLE of Sequelize's rebuild, which are sent with the statement that restores the rows. */
-  #held: { readonly table: string; readonly statements: Bound[]; hasCreate?: boolean } | null =
-    null;
+  #pendingRebuild: {
+    readonly table: string;
+    readonly statements: Bound[];
+    hasCreate?: boolean;
+  } | null = null;
   #reads = new AbortController();
 
   constructor(connection: Connection, isReadOnly: boolean) {
@@ -110,7 +113,7 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
     const { verb } = kindOf(sql);
     const [first] = firstTokens(sql, 0, 1);
     const isSkipped = verb === 'other' ? first === 'PRAGMA' : verb !== 'read' && verb !== 'write';
-    if (!this.isAutocommit || this.#held || isSkipped || first === 'EXPLAIN') return;
+    if (!this.isAutocommit || this.#pendingRebuild || isSkipped || first === 'EXPLAIN') return;
     await this.read(bindTo(`EXPLAIN ${sql}`, [])).catch((error: QuorliteError) => {
       if (error.code === 'SQL_ERROR') throw error;
     });
@@ -120,7 +123,7 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
   async script(sql: string): Promise<void> {
     const script = new Script(sql);
     for (let at = 0; at < script.statements.length; ) {
-      const isAlone = !this.isAutocommit || this.#held || this.#refusesWrites;
+      const isAlone = !this.isAutocommit || this.#pendingRebuild || this.#refusesWrites;
       const group = isAlone ? [] : script.groupAt(at, this.state.loosensKeys);
       if (group.length < 2) {
         await this.execute(script.statements[at++]!, []);
@@ -142,7 +145,7 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
   /** Rolls back the open transaction. */
   async close(): Promise<void> {
     await this.rollback();
-    if (this.#held) await this.#sendHeld([]);
+    if (this.#pendingRebuild) await this.#sendHeld([]);
   }
 
   get #refusesWrites(): boolean {
@@ -158,12 +161,12 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
     if (local !== null) return local;
     if (this.#refusesWrites && writes(kind, bound.sql))
       throw driverError('SQLITE_READONLY', 'attempt to write a readonly database');
-    if (this.#held && isControl(kind)) await this.#sendHeld([]);
+    if (this.#pendingRebuild && isControl(kind)) await this.#sendHeld([]);
     const copied = this.#copied;
     const isRebuild = copied !== null && bound.sql === `DROP TABLE \`${copied}\`;`;
     if (kind.verb === 'schema') this.#copied = null;
     if (isRebuild && this.isAutocommit) {
-      this.#held = {
+      this.#pendingRebuild = {
         table: foldCase(copied),
         statements: [plain(DEFER_KEYS), ...this.#copyAgain, bound],
       };
@@ -215,7 +218,7 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
 
   /** Holds or sends the next statement of Sequelize's rebuild. Null for any other statement. */
   #continueRebuild({ verb }: Kind, bound: Bound): Promise<ArrayResult> | ArrayResult | null {
-    const held = this.#held;
+    const held = this.#pendingRebuild;
     if (held === null) return null;
     if (verb === 'write' && mentions(bound.sql, held.table)) return this.#sendHeld([bound]);
     if (verb !== 'schema') return null;
@@ -228,8 +231,8 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
   }
 
   async #sendHeld(next: readonly Bound[]): Promise<ArrayResult> {
-    const { statements } = this.#held!;
-    this.#held = null;
+    const { statements } = this.#pendingRebuild!;
+    this.#pendingRebuild = null;
     return (await this.atomically([...statements, ...next])).at(-1)!;
   }
 

@@ -13,12 +13,12 @@ export interface Call {
   /** May overtake exclusive calls. */
   readonly overtakes?: boolean;
   /** True while it waits for an exclusive call, or is one that waits. */
-  isHeld?: boolean;
+  isWaiting?: boolean;
 }
 
 export class Scheduler {
   /** The calls from the first exclusive one that waits, from `#next` on. */
-  #held: Call[] = [];
+  #waiting: Call[] = [];
   #next = 0;
   /** The number of admitted calls that have not finished. */
   #pending = 0;
@@ -29,9 +29,9 @@ export class Scheduler {
   readonly #whenIdle: Call[] = [];
 
   add(call: Call): void {
-    const mustWait = this.#held.length > 0 || (call.isExclusive === true && this.#pending > 0);
-    call.isHeld = mustWait && !call.overtakes;
-    if (call.isHeld) this.#held.push(call);
+    const mustWait = this.#waiting.length > 0 || (call.isExclusive === true && this.#pending > 0);
+    call.isWaiting = mustWait && !call.overtakes;
+    if (call.isWaiting) this.#waiting.push(call);
     else this.#admit(call);
   }
 
@@ -42,7 +42,7 @@ export class Scheduler {
   }
 
   #admit(call: Call): void {
-    call.isHeld = false;
+    call.isWaiting = false;
     this.#pending++;
     const finished = (call.overlaps ? this.#barrier : this.#all).then(async () => {
       await call.run();
@@ -53,7 +53,7 @@ export class Scheduler {
   }
 
   #admitNext(): void {
-    const held = this.#held;
+    const held = this.#waiting;
     if (held.length === 0) {
       const last = this.#whenIdle.shift();
       if (last) this.#admit(last);
@@ -62,7 +62,7 @@ export class Scheduler {
     do this.#admit(held[this.#next++]!);
     while (this.#next < held.length && !held[this.#next]!.isExclusive);
     if (this.#next * 2 < held.length) return;
-    this.#held = held.slice(this.#next);
+    this.#waiting = held.slice(this.#next);
     this.#next = 0;
   }
 }

@@ -203,7 +203,7 @@ export class Statement<Owner extends Emitter = Emitter> extends BaseEmitter {
     const calls = this.#calls;
     const request: Request = {
       ...(this.#use === 'prepared'
-        ? { isOfStatement: true, overtakes: calls.current !== null && !this.#lastCall?.isHeld }
+        ? { isOfStatement: true, overtakes: calls.current !== null && !this.#lastCall?.isWaiting }
         : this.#placeOfDatabaseCall()),
       ...(executes && { sql: this.#first }),
       target: this,

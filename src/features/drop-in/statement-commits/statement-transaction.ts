@@ -148,7 +148,7 @@ export class StatementTransaction extends LocalTransaction {
     const file = files[0]!;
     const statements = this.#log;
     if (statements.length > 0 || (checksLock && file.lock?.isExclusive)) {
-      const log = encodeConnectionLog({ base: file.held!.index, seed: this.seed, statements });
+      const log = encodeConnectionLog({ base: file.pinned!.index, seed: this.seed, statements });
       const index = yield* send(file, log, true);
       if (statements.length > 0) this.applied.set(file, index);
     }

@@ -30,7 +30,7 @@ export interface IndexCheck {
   readonly progress?: string;
 }
 
-/** Observers do not need the records, because they are sent no state in which SQL is held. */
+/** Observers do not need the records, because they are sent no state in which SQL is blocked. */
 export const indexChecks: RecordModule<IndexCheck> = {
   section: 'indexChecks',
   isSecret: true,

@@ -1,6 +1,6 @@
 /**
  * Records the databases whose indexes another engine may have built: after a switch, a restore, a move or an import of
- * pages. Their SQL is held until the leader has checked and rebuilt those indexes (`node/engine-change/index-repair.ts`).
+ * pages. Their SQL is blocked until the leader has checked and rebuilt those indexes (`node/engine-change/index-repair.ts`).
  */
 
 import { SqlError } from '../../../../wasm/engine.ts';
@@ -33,7 +33,10 @@ const INDEXES = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'ind
 
 export class EngineChangeStep implements Step {
   readonly host: StepHost;
-  readonly #inspected = new WeakMap<IndexCheck, { schemaAt: LogIndex; isHeld: boolean }>();
+  readonly #inspected = new WeakMap<
+    IndexCheck,
+    { schemaAt: LogIndex; awaitsIndexCheck: boolean }
+  >();
 
   constructor(host: StepHost) {
     this.host = host;
@@ -55,7 +58,7 @@ export class EngineChangeStep implements Step {
 
   /**
    * Reading the schemas of many databases would delay all entries, so that is left to their first use. A cluster that
-   * has switched at an earlier level has been using its indexes since, so nothing is held when `from` is null.
+   * has switched at an earlier level has been using its indexes since, so nothing is blocked when `from` is null.
    */
   afterEngineChange(from: string | null, since: LogIndex): void {
     for (const database of this.host.catalog.all()) {
@@ -71,11 +74,11 @@ export class EngineChangeStep implements Step {
     if (!check?.holdsSql || database.record.name === DRAFT) return false;
     const schemaAt = database.tables.schemaChangedAt;
     const known = this.#inspected.get(check);
-    if (known?.schemaAt === schemaAt) return known.isHeld;
-    const isHeld = this.#inspect(database, hasDependentIndex);
+    if (known?.schemaAt === schemaAt) return known.awaitsIndexCheck;
+    const awaitsIndexCheck = this.#inspect(database, hasDependentIndex);
     // During an entry, the pages may not match `schemaAt`.
-    if (!database.isApplying) this.#inspected.set(check, { schemaAt, isHeld });
-    return isHeld;
+    if (!database.isApplying) this.#inspected.set(check, { schemaAt, awaitsIndexCheck });
+    return awaitsIndexCheck;
   }
 
   /** A fork has the indexes of its source. */
@@ -109,7 +112,7 @@ export class EngineChangeStep implements Step {
     const records = catalog.main.openModules().recordsOf(indexChecks);
     records.put(`${id}`, { ...check, holdsSql });
     // Observers keep their state until they get a snapshot with checked indexes.
-    if (readsSchema && database.isHeld) catalog.entries.requireSnapshot(id, check.since);
+    if (readsSchema && database.awaitsIndexCheck) catalog.entries.requireSnapshot(id, check.since);
   }
 
   #inspect(database: DatabaseState, test: (sql: Trusted) => boolean): boolean {

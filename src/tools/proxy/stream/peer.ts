@@ -59,10 +59,10 @@ export class Peer {
   #sentAt = 0;
   #progressAt = -Infinity;
   /** The sources that wait for this socket to drain. */
-  readonly #held: Set<Peer> = new Set();
+  readonly #pausedSources: Set<Peer> = new Set();
   /** The number of sockets that this one waits for, and the bytes received meanwhile. */
   #holds = 0;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
 
   constructor(socket: WebSocket, events: PeerEvents) {
     this.#socket = socket;
@@ -120,8 +120,8 @@ export class Peer {
 
   /** Urgent messages ignore the window, so a source that keeps sending is paused after all. */
   #deliver(message: Uint8Array): void {
-    if (this.#holds > 0) this.#heldBytes += message.length;
-    if (this.#heldBytes > 2 * MAX_WINDOW_BYTES) this.#socket.pause();
+    if (this.#holds > 0) this.#bufferedBytes += message.length;
+    if (this.#bufferedBytes > 2 * MAX_WINDOW_BYTES) this.#socket.pause();
     this.#events?.message(message);
   }
 
@@ -195,22 +195,22 @@ export class Peer {
 
   /** A paused socket would also stop the acknowledgements and small calls of the flow layer. */
   #hold(source: Peer): void {
-    if (this.#held.has(source)) return;
-    this.#held.add(source);
+    if (this.#pausedSources.has(source)) return;
+    this.#pausedSources.add(source);
     source.#holds++;
     if (source.#flow === null) source.#socket.pause();
     else source.#flow.hold(true);
   }
 
   readonly #release = (): void => {
-    if (this.#held.size === 0 || (this.#isFull && this.#events !== null)) return;
-    for (const source of this.#held) {
+    if (this.#pausedSources.size === 0 || (this.#isFull && this.#events !== null)) return;
+    for (const source of this.#pausedSources) {
       if (--source.#holds > 0) continue;
-      source.#heldBytes = 0;
+      source.#bufferedBytes = 0;
       source.#flow?.hold(false);
       source.#socket.resume();
     }
-    this.#held.clear();
+    this.#pausedSources.clear();
   };
 
   /** Closes after the queued messages, without emitting `ended`. */

@@ -55,7 +55,7 @@ export class Machine {
   diskFailed = false;
   damaged = false;
   /** The node must stay down, because a fault is modifying its disk or it has been removed. */
-  held = false;
+  staysDown = false;
   readonly #cluster: MachineDeps;
   #node: VirtualNode | null = null;
   #openedAtStart = 0;
@@ -79,7 +79,7 @@ export class Machine {
 
   /** Starts the process unless it is running or held. */
   start(): void {
-    if (!this.process.alive && !this.held) this.process.restart();
+    if (!this.process.alive && !this.staysDown) this.process.restart();
   }
 
   wipe(): void {

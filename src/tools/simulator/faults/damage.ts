@@ -69,7 +69,7 @@ const bitRot: Fault = {
     damageVictim(context, async (victim) => {
       const raft = victim.node?.inside.replica.raft;
       if (raft === undefined) return false;
-      victim.held = true;
+      victim.staysDown = true;
       victim.process.kill();
       const isSpare = await context.waitUntil(() =>
         context.cluster.members.every((other) => {
@@ -79,7 +79,7 @@ const bitRot: Fault = {
         }),
       );
       if (isSpare) flipBits(context, victim, () => true);
-      victim.held = false;
+      victim.staysDown = false;
       victim.start();
       if (isSpare) await awaitRepair(context, victim);
       return isSpare;

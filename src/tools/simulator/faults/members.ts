@@ -27,7 +27,7 @@ export const churn: Fault = {
       // A removed node may keep running and request votes.
       for (const machine of chosen) {
         if (machine?.wanted !== 'out') continue;
-        machine.held = true;
+        machine.staysDown = true;
         if (random.chance(0.7)) machine.wipe();
       }
       if (cluster.swarm.faults.includes(blackout.name) && random.chance(0.5)) {
@@ -53,7 +53,7 @@ function change(context: FaultContext, machine: Machine | null): void {
 /** Rejoins with the data that it had at its removal, if any. */
 function rejoin(machine: Machine, role: 'voter' | 'learner'): void {
   machine.wanted = role;
-  machine.held = false;
+  machine.staysDown = false;
   machine.process.kill();
   machine.start();
 }

@@ -21,7 +21,7 @@ export function watchReadLeases(cluster: Cluster): void {
       committed = Math.max(committed, node?.inside.replica.raft.commit ?? 0);
     for (const { id, node } of cluster.machines) {
       const holder: Holder | undefined = node?.inside.replica;
-      const index = holder?.leases?.held.readIndex(holder.raft) ?? null;
+      const index = holder?.leases?.own.readIndex(holder.raft) ?? null;
       if (holder === undefined || index === null) continue;
       if (!holding.has(holder)) cluster.run.count('cluster holders of read leases');
       holding.add(holder);

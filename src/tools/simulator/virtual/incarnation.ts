@@ -22,7 +22,7 @@ export class Incarnation {
   /** Called after each message that it sends. */
   onSend: (() => void) | null = null;
   readonly #scheduler: Scheduler;
-  readonly #held: WorldEvent[] = [];
+  readonly #postponed: WorldEvent[] = [];
   /** Its thread is busy until this time, in true microseconds. */
   #busyUntil = 0;
 
@@ -60,7 +60,7 @@ export class Incarnation {
   admit(event: WorldEvent): boolean {
     if (!this.alive) return false;
     if (this.paused) {
-      this.#held.push(event);
+      this.#postponed.push(event);
       return false;
     }
     if (this.#busyUntil > this.#scheduler.now) {
@@ -76,7 +76,7 @@ export class Incarnation {
 
   resume(): void {
     this.paused = false;
-    const held = this.#held.splice(0);
+    const held = this.#postponed.splice(0);
     for (const kind of CATCH_UP) {
       for (const event of held) {
         if (event.kind === kind) this.#scheduler.defer(event, this.#scheduler.now);
@@ -86,6 +86,6 @@ export class Incarnation {
 
   end(): void {
     this.alive = false;
-    this.#held.length = 0;
+    this.#postponed.length = 0;
   }
 }

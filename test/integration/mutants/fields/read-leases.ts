@@ -1,7 +1,7 @@
 /** Mistakes in holding and granting read leases, by rule. */
 import { type Mutant, nodes } from '../mutant.ts';
 
-const HELD = 'src/node/read-leases/held-lease.ts';
+const HELD = 'src/node/read-leases/own-lease.ts';
 const GRANTS = 'src/node/read-leases/lease-grants.ts';
 
 /** Leases that outlast an election. */
@@ -81,7 +81,7 @@ export const READ_LEASES: readonly Mutant[] = [
   {
     name: 'Q4: a lease outlives its term',
     file: 'src/node/read-leases/read-leases.ts',
-    find: 'roleChanged(): void {\n    this.held.drop();',
+    find: 'roleChanged(): void {\n    this.own.drop();',
     put: 'roleChanged(): void {\n',
     runs: leased(['transfer', 'clog'], { strands: 3 }),
   },
@@ -95,7 +95,7 @@ export const READ_LEASES: readonly Mutant[] = [
   {
     name: 'Q4: a lease outlives a membership change',
     file: 'src/node/read-leases/read-leases.ts',
-    find: 'membershipChanged(): void {\n    this.held.drop();',
+    find: 'membershipChanged(): void {\n    this.own.drop();',
     put: 'membershipChanged(): void {\n',
     runs: leased(['churn']),
   },

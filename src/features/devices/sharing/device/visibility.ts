@@ -23,7 +23,7 @@ export class Visibility {
   /** Without the roles, a device also runs calls in groups that the user is not in. */
   readonly #checksRoles: boolean;
   /** The scopes of the replica, once they are needed. */
-  #held: ReadonlySet<Scope> | undefined;
+  #replicaScopes: ReadonlySet<Scope> | undefined;
   /** The tables in which a change can hide a group, with their group columns. Both are case-folded. */
   readonly #watched = new Map<string, string>();
   /** The groups that pending actions have created, and that the user has not left. */
@@ -108,8 +108,8 @@ export class Visibility {
     const { subject, scopes } = this.#state;
     const isNew = this.#created.has(scope);
     if (this.#members === undefined) {
-      this.#held ??= new Set(scopes.map((held) => held.scope));
-      return isNew || this.#held.has(scope);
+      this.#replicaScopes ??= new Set(scopes.map((held) => held.scope));
+      return isNew || this.#replicaScopes.has(scope);
     }
     const { name, owner, user } = this.#members;
     const members = `SELECT 1 FROM ${quotedName(name)} WHERE ${quotedName(owner)} = ?`;

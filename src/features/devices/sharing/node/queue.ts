@@ -211,7 +211,7 @@ export class PullQueue {
     try {
       job.isOutdated = false;
       while (job.state === 'running' && this.isCurrent(feed)) {
-        if (snapshot === undefined && feed.machine.isHeld) break;
+        if (snapshot === undefined && feed.machine.awaitsIndexCheck) break;
         snapshot ??= new RowSnapshot(feed.machine);
         work ??= request.work({ ...view, snapshot }, job.timer !== null);
         const step = work.next();

@@ -5,7 +5,7 @@ import {
   type HeldLock,
   lockWrites,
 } from '../../../../client/connection-commits.ts';
-import { heldError } from '../../../../state-machine/held.ts';
+import { indexCheckError } from '../../../../state-machine/index-check-error.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import type { LogIndex } from '../../../../wire/entry.ts';
 import type {
@@ -251,7 +251,7 @@ export class Requests {
     await this.#whenFresh(replica, lock.index).catch(fail);
     if (file.mirror?.isOf(replica) === false) await file.mirror.follow(replica).catch(fail);
     // The rebuild of an index needs the lock, so the next attempt waits without it.
-    if (attempt(() => replica.machine().isHeld, fail)) fail(heldError());
+    if (attempt(() => replica.machine().awaitsIndexCheck, fail)) fail(indexCheckError());
     return () => attempt(() => ({ ...file.update(replica), isExclusive: lock.isExclusive }), fail);
   }
 
@@ -289,8 +289,8 @@ export class Requests {
 
 /** A driver must not get a snapshot whose indexes are unchecked. An observer has none. */
 async function whenReleased(replica: LocalReplica, timeoutMs: number): Promise<void> {
-  const { isHeld, database } = replica.machine();
-  if (isHeld) await replica.whenFresh(0, timeoutMs, database.id);
+  const { awaitsIndexCheck, database } = replica.machine();
+  if (awaitsIndexCheck) await replica.whenFresh(0, timeoutMs, database.id);
 }
 
 function isWrite(request: Request): request is WriteRequest {

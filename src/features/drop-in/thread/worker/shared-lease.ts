@@ -33,7 +33,7 @@ export class SharedLease {
 
   constructor(replica: Replica) {
     this.#replica = replica;
-    replica.leases.held.guard = () => this.#guard();
+    replica.leases.own.guard = () => this.#guard();
   }
 
   /** Admits a reader that has the applied state, until the returned time at the latest. Null if that may be stale. */
@@ -53,7 +53,7 @@ export class SharedLease {
   /** Counts as a read, which renews the lease when due. Null if the reader was withdrawn. */
   renew(reader: LeaseReader): Expiry | null {
     const { leases, raft, stopped } = this.#replica;
-    if (!stopped) leases.held.admit(raft);
+    if (!stopped) leases.own.admit(raft);
     this.#guard();
     return this.#readers.has(reader) ? this.#expiry() : null;
   }
@@ -84,7 +84,7 @@ export class SharedLease {
 
   #isValid(): boolean {
     const { raft, leases, stopped, installing } = this.#replica;
-    return !stopped && !installing && (this.#isAlone() || leases.held.readIndex(raft) !== null);
+    return !stopped && !installing && (this.#isAlone() || leases.own.readIndex(raft) !== null);
   }
 
   #isAlone(): boolean {
@@ -95,7 +95,7 @@ export class SharedLease {
   }
 
   #expiry(): Expiry {
-    const lease = this.#isAlone() ? null : this.#replica.leases.held.expiry;
+    const lease = this.#isAlone() ? null : this.#replica.leases.own.expiry;
     return {
       monotonicMs: Math.min(performance.now() + MAX_CURRENT_MS, lease?.monotonicMs ?? Infinity),
       wallMs: Math.min(Date.now() + MAX_CURRENT_MS, lease?.wallMs ?? Infinity),

@@ -57,7 +57,7 @@ test('a version lists the committed changes, and its release frees the old pages
   expect(advance()).toMatchObject({ version: 2, changed: [7, 101], pageCount: 101 });
   expect([1, 2].map((version) => versions.read(version, 7, 1)[0])).toEqual([1, 2]);
   versions.release([1]);
-  expect(volume.bytesHeld).toBe(101 * PAGE_SIZE);
+  expect(volume.occupiedBytes).toBe(101 * PAGE_SIZE);
 });
 
 test('a write that straddles a version is not missed', () => {

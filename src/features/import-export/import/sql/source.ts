@@ -25,7 +25,7 @@ const SETS_CHANGES = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
  * An INSERT of several plain rows, and the statements after it that leave `changes()` alone. Rows are inserted one at a
  * time, so the INSERT must stay a statement if a later one reads its count.
  */
-interface HeldInsert {
+interface PendingInsert {
   readonly rows: readonly RowBlock[];
   readonly statement: Part;
   readonly following: Part[];
@@ -70,7 +70,7 @@ class Script {
   /** The last INSERT's head, cached because the next one usually starts the same way. */
   #head: RowsHead | null = null;
   #headText = '';
-  #held: HeldInsert | null = null;
+  #pendingInsert: PendingInsert | null = null;
 
   constructor(name: string) {
     this.#name = name;
@@ -109,7 +109,7 @@ class Script {
       done = from;
       if (this.#singleRow(from)) {
         done = this.#input.at;
-        if (this.#held !== null) yield* this.#release();
+        if (this.#pendingInsert !== null) yield* this.#release();
         if (this.#blocks.hasReady) yield* this.#blocks.take();
         continue;
       }
@@ -135,21 +135,21 @@ class Script {
   *#take(sql: string, line: number, rows: RowBlock[] | null): Parsing {
     if (rows !== null) {
       yield* this.#release();
-      this.#held = { rows, statement: { kind: 'statement', sql, line }, following: [] };
+      this.#pendingInsert = { rows, statement: { kind: 'statement', sql, line }, following: [] };
       return;
     }
     const statement = { kind: 'statement', sql: withoutSchemaRow(sql), line } as const;
-    if (this.#held === null) return yield statement;
-    this.#held.following.push(statement);
-    if (READS_CHANGES.test(sql)) yield* this.#release([this.#held.statement]);
+    if (this.#pendingInsert === null) return yield statement;
+    this.#pendingInsert.following.push(statement);
+    if (READS_CHANGES.test(sql)) yield* this.#release([this.#pendingInsert.statement]);
     else if (SETS_CHANGES.test(firstTokens(sql, 0, 1)[0] ?? '')) yield* this.#release();
   }
 
   /** Yields the held INSERT, as rows unless `parts` is given, and the statements after it. */
   *#release(parts?: readonly Part[]): Parsing {
-    const held = this.#held;
+    const held = this.#pendingInsert;
     if (held === null) return;
-    this.#held = null;
+    this.#pendingInsert = null;
     yield* parts ?? held.rows;
     yield* held.following;
   }

@@ -8,7 +8,7 @@ import { asClientError } from '../local-error.ts';
 import type { RemoteLimits } from './limits.ts';
 import type { ClientClock } from './runtime.ts';
 
-export interface HeldCall {
+export interface WaitingCall {
   readonly bytes: number;
   /** `limits` has the time that is left. An exception is passed to `fail`. */
   start(limits: CallLimits): void;
@@ -30,9 +30,9 @@ export interface HeldCallsOptions {
   abandoned?(): void;
 }
 
-export class HeldCalls {
+export class WaitingCalls {
   readonly #options: HeldCallsOptions;
-  readonly #holds = new Map<HeldCall, Hold>();
+  readonly #holds = new Map<WaitingCall, Hold>();
   #bytes = 0;
 
   constructor(options: HeldCallsOptions) {
@@ -43,7 +43,7 @@ export class HeldCalls {
     return this.#holds.size;
   }
 
-  add(call: HeldCall, limits: CallLimits): void {
+  add(call: WaitingCall, limits: CallLimits): void {
     const { signal } = limits;
     const { calls, callBytes } = this.#options.limits;
     if (signal?.aborted) {
@@ -86,7 +86,7 @@ export class HeldCalls {
     for (const call of this.#holds.keys()) this.#fail(call, error);
   }
 
-  #startTimer(call: HeldCall, { timeoutMs }: CallLimits): TimerHandle {
+  #startTimer(call: WaitingCall, { timeoutMs }: CallLimits): TimerHandle {
     const { clock, timeoutError } = this.#options;
     return clock.timers.after(timeoutMs, () => {
       // A Worker cannot always cancel a timer. Only a call that is still held is known not to be applied.
@@ -94,13 +94,13 @@ export class HeldCalls {
     });
   }
 
-  #fail(call: HeldCall, error: QuorliteError): void {
+  #fail(call: WaitingCall, error: QuorliteError): void {
     this.#remove(call);
     if (this.size === 0) this.#options.abandoned?.();
     call.fail(error);
   }
 
-  #remove(call: HeldCall): void {
+  #remove(call: WaitingCall): void {
     const hold = this.#holds.get(call);
     if (hold === undefined) return;
     this.#holds.delete(call);

@@ -15,7 +15,7 @@ const CANCEL_MS = 100;
  * Charges rows that stay in memory until the client has read them. If they do not fit, throws
  * `RATE_LIMITED` or `OVERLOADED` for a read, and `RESULT_TOO_LARGE` for a statement that must not be retried.
  */
-export function holdRows(
+export function chargeRows(
   { api, claim }: Call<unknown>,
   rows: Rows | undefined,
   ran?: Outcome,
@@ -33,7 +33,7 @@ export function holdRows(
 }
 
 /** Closes the call's claim when the body has been read, the client has left, or the token has ended. */
-export function heldResponse(
+export function chargedResponse(
   { caller, claim, request }: Call<unknown>,
   response: Response,
   outgoing?: RequestEnvironment['outgoing'],

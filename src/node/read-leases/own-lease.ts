@@ -26,13 +26,13 @@ interface Lease {
   readonly index: LogIndex;
 }
 
-export interface HeldLeaseOptions {
+export interface OwnLeaseOptions {
   readonly clock: Clock;
   /** Asks Raft for a read index with a lease. */
   request(context: number): void;
 }
 
-export class HeldLease {
+export class OwnLease {
   /** The cluster setting `readLeaseMs`, or 0 if this node holds no leases. */
   durationMs = 0;
   /** The number of reads that the lease has admitted. */
@@ -42,7 +42,7 @@ export class HeldLease {
    * sends or applies anything, so that the thread can be stopped first.
    */
   guard: (() => void) | null = null;
-  readonly #options: HeldLeaseOptions;
+  readonly #options: OwnLeaseOptions;
   #lease: Lease | null = null;
   /** The request that awaits its response. */
   #request: Request | null = null;
@@ -50,7 +50,7 @@ export class HeldLease {
   #askedAt = -Infinity;
   #readAt = -Infinity;
 
-  constructor(options: HeldLeaseOptions) {
+  constructor(options: OwnLeaseOptions) {
     this.#options = options;
   }
 
