@@ -66,7 +66,7 @@ function withoutSourceMap(code, chunk) {
 function withoutRequire(code) {
   return code
     .replace(/\brequire\((['"])([\w:/]+)\1\)/g, (call, _, name) =>
-      isBuiltin(name) ? `process.getBuiltinModule('${name}')` : call,
+      isBuiltin(name) || name.startsWith('node:') ? `process.getBuiltinModule('${name}')` : call,
     )
     .replace(/process\.env\.WS_NO_(BUFFER_UTIL|UTF_8_VALIDATE)/g, 'true');
 }

@@ -17,7 +17,6 @@ import { forwardedHeaders } from './http/headers.ts';
 import { refuse } from './http/response.ts';
 import { pathOf } from './http/routing.ts';
 import { Relay } from './stream/relay.ts';
-import { headOf } from './upstream/connection.ts';
 import type { Upstream } from './upstream/upstream.ts';
 
 /** Paths of Hrana's WebSocket. An allowlist cannot be bypassed by another spelling of `/raft`. */
@@ -128,7 +127,10 @@ async function tunnel(
 
 function offer(node: Upstream, request: IncomingMessage, client: Duplex): Promise<boolean> {
   const headers = { ...forwardedHeaders(request), connection: 'Upgrade', upgrade: 'websocket' };
-  const head = headOf({ method: 'GET', target: node.basePath + request.url, headers });
+  // The server's parser has rejected line breaks in all of these strings.
+  const fields = Object.entries(headers).filter(([name]) => name !== 'content-length');
+  const lines = fields.map(([name, value]) => `${name}: ${value}\r\n`).join('');
+  const head = `GET ${node.basePath}${request.url} HTTP/1.1\r\n${lines}\r\n`;
   const socket = node.connect(() => socket.write(head, 'latin1'));
   const cut = (): void => void socket.destroy();
   node.inFlight.add(cut);

@@ -25,10 +25,12 @@ export function virtualizeGlobals(world: VirtualWorld): () => void {
     );
   }
   const clearRealTimeout = clearTimeout;
-  replace(globalThis, 'setTimeout', (run: () => void, ms: number = 0): Timer => {
-    const timer: Timer = { cancel: world.after(Math.max(1, ms), run), unref: () => timer };
+  function setVirtualTimeout(run: (...args: unknown[]) => void, ms = 0, ...args: unknown[]): Timer {
+    const cancel = world.after(Math.max(1, ms), () => run(...args));
+    const timer: Timer = { cancel, unref: () => timer };
     return timer;
-  });
+  }
+  replace(globalThis, 'setTimeout', setVirtualTimeout);
   replace(globalThis, 'clearTimeout', (timer?: Timer | NodeJS.Timeout) =>
     timer && 'cancel' in timer ? timer.cancel() : clearRealTimeout(timer),
   );

@@ -7,8 +7,7 @@ import type { Health } from '../../../node/contract.ts';
 import type { Timers } from '../../../platform/contract.ts';
 import { PROBE_TIMEOUT_MS } from '../limits.ts';
 import { asksForProof, helloOf } from '../stream/frames.ts';
-import { jsonOf } from '../upstream/connection.ts';
-import type { HeaderFields, ResponseHead } from '../upstream/response-parser.ts';
+import { type HeaderFields, jsonOf, type ResponseHead } from '../upstream/connection.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 export interface Readiness extends Health {

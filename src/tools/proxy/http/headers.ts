@@ -3,7 +3,7 @@
  * check.
  */
 import type { IncomingMessage } from 'node:http';
-import type { HeaderFields } from '../upstream/response-parser.ts';
+import type { HeaderFields } from '../upstream/connection.ts';
 
 /** RFC 9110, section 7.6.1. */
 const HOP_BY_HOP: ReadonlySet<string> = new Set([

@@ -16,7 +16,7 @@ import { asQuorliteError, badRequest, QuorliteError } from '../../../util/error.
 import type { Problem } from '../../../wire/problem.ts';
 import * as StreamFrame from '../../../wire/stream/frames.ts';
 import { BUFFERED_BYTES, PROGRESS_MS } from '../limits.ts';
-import type { HeaderFields } from '../upstream/response-parser.ts';
+import type { HeaderFields } from '../upstream/connection.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { frameOf } from './frames.ts';
 

@@ -1,17 +1,18 @@
-/**
- * An HTTP connection from the proxy to a node. It is reused only after a buffered request and a
- * complete response. The clients of `node:http` and undici cost more CPU per request (decision
- * 0043).
- */
+/** An HTTP connection from the proxy to a node, on undici. */
 import type { Socket } from 'node:net';
-import { Readable, Transform } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import { type HeaderFields, type ResponseHead, ResponseParser } from './response-parser.ts';
+import type { Dispatcher } from 'undici';
+import Client from 'undici/lib/dispatcher/client.js';
 
-/**
- * All strings come from the proxy or have passed the server's parser, so they contain no line
- * breaks.
- */
+/** Names are in lower case. */
+export type HeaderFields = { [name: string]: string | undefined };
+
+export interface ResponseHead {
+  readonly status: number;
+  readonly headers: HeaderFields;
+}
+
 export interface NodeRequest {
   readonly method: string;
   readonly target: string;
@@ -27,6 +28,8 @@ export interface NodeResponse extends ResponseHead {
 }
 
 export interface ResponseEvents {
+  /** The request is about to be written. Before this, no part of it can have reached the node. */
+  sending?(): void;
   answered(answer: NodeResponse): void;
   /** The request no longer uses the connection. */
   ended(error: Error | null): void;
@@ -36,36 +39,25 @@ export async function jsonOf({ body }: NodeResponse): Promise<unknown> {
   return body instanceof Readable ? json(body) : JSON.parse(body.toString());
 }
 
-/** Builds the request line and headers. `length` replaces any `content-length` header. */
-export function headOf({ method, target, headers }: NodeRequest, length = ''): string {
-  let head = `${method} ${target} HTTP/1.1\r\n${length}`;
-  for (const name in headers)
-    if (name !== 'content-length') head += `${name}: ${headers[name]}\r\n`;
-  return `${head}\r\n`;
-}
+/** undici uses it only as the `Host` of a request that has none. */
+const ORIGIN = 'http://unknown.invalid';
+/** The proxy has its own deadlines, and a streamed response may be silent for long. */
+const OPTIONS = { headersTimeout: 0, bodyTimeout: 0, maxHeaderSize: 64 * 1024 };
 
-/** Carries one request at a time, without pipelining. */
+/** Carries one request at a time over one socket. undici gets no other, so it cannot repeat a request. */
 export class NodeConnection {
   idleSince = 0;
   readonly #socket: Socket;
-  #parser: ResponseParser = new ResponseParser('GET');
-  #events: ResponseEvents | null = null;
-  #body: Readable | null = null;
-  #isStreamed = false;
+  readonly #client: Client;
+  #reader: ResponseReader | undefined;
 
   constructor(socket: Socket) {
-    this.#socket = socket;
-    socket.on('data', (bytes: Buffer) => {
-      try {
-        this.#take(bytes);
-      } catch (error) {
-        this.destroy(error as Error);
-      }
-    });
-    socket.on('error', (error) => this.destroy(error)).on('close', () => this.destroy());
-    socket.on('end', () => {
-      socket.destroy();
-      if (this.#parser.state === 'until close') this.#end(null);
+    this.#socket = socket.on('error', (error) => this.#reader?.end(error));
+    this.#client = new Client(ORIGIN, {
+      ...OPTIONS,
+      // undici does not continue after a synchronous callback.
+      connect: (_, done) =>
+        queueMicrotask(() => (this.isOpen ? done(null, socket) : done(closed(), null))),
     });
   }
 
@@ -74,82 +66,97 @@ export class NodeConnection {
   }
 
   send(request: NodeRequest, events: ResponseEvents): void {
-    const { method, headers, body = Buffer.alloc(0), rest } = request;
-    const socket = this.#socket;
-    this.#parser = new ResponseParser(method);
-    this.#events = events;
-    this.#isStreamed = rest !== undefined;
-    const length = rest === undefined ? body.length : headers['content-length'];
-    if (length === undefined) {
-      socket.write(headOf(request, 'transfer-encoding: chunked\r\n'), 'latin1');
-      const chunks = inChunks();
-      chunks.write(body);
-      rest!.pipe(chunks).pipe(socket, { end: false });
-      return;
-    }
-    const head = headOf(request, `content-length: ${length}\r\n`);
-    socket.write(head + body.toString('latin1'), 'latin1');
-    rest?.pipe(socket, { end: false });
+    const { method, target: path, headers } = request;
+    this.#reader = new ResponseReader(events);
+    // Without `servername`, undici would parse the client's Host header for one.
+    const options = { method, path, headers, body: bodyOf(request), servername: '' };
+    this.#client.dispatch(options, this.#reader);
   }
 
   destroy(error?: Error): void {
     this.#socket.destroy();
-    if (this.#events !== null) this.#end(error ?? new Error('the connection was closed'));
-  }
-
-  #take(bytes: Buffer): void {
-    const events = this.#events;
-    if (events === null) throw new Error('received data without a pending request');
-    const pieces = this.#parser.push(bytes);
-    const { head, state } = this.#parser;
-    if (head === null) return;
-    const { status, headers } = head;
-    if (state === 'done' && this.#body === null) {
-      events.answered({
-        status,
-        headers,
-        body: pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces),
-      });
-    } else {
-      this.#body ??= this.#openBody(head, events);
-      const body = this.#body;
-      for (const piece of pieces) if (!body.push(piece) && state !== 'done') this.#socket.pause();
-    }
-    if (state !== 'done') return;
-    if (this.#isStreamed || headers['connection'] === 'close') this.#socket.destroy();
-    this.#end(null);
-  }
-
-  #openBody(head: ResponseHead, events: ResponseEvents): Readable {
-    const body = new Readable({ read: () => void this.#socket.resume() });
-    // The consumer detects errors with `finished`, which also reports earlier ones.
-    events.answered({ ...head, body: body.on('error', () => {}) });
-    return body;
-  }
-
-  #end(error: Error | null): void {
-    const events = this.#events;
-    if (error === null) this.#body?.push(null);
-    else this.#body?.destroy(error);
-    this.#events = null;
-    this.#body = null;
-    events?.ended(error);
+    this.#reader?.end(error ?? closed());
   }
 }
 
-function inChunks(): Transform {
-  return new Transform({
-    transform(piece: Buffer, _, done) {
-      if (piece.length === 0) return done();
-      done(
-        null,
-        Buffer.concat([
-          Buffer.from(`${piece.length.toString(16)}\r\n`),
-          piece,
-          Buffer.from('\r\n'),
-        ]),
-      );
-    },
-    flush: (done) => done(null, '0\r\n\r\n'),
-  });
+function closed(): Error {
+  return new Error('the connection was closed');
+}
+
+/** undici destroys the stream that it gets. That must not close the client's connection. */
+function bodyOf({ body, rest }: NodeRequest): Buffer | Readable | null {
+  if (rest === undefined) return body ?? null;
+  const stream = new PassThrough();
+  if (body !== undefined) stream.write(body);
+  return rest.pipe(stream);
+}
+
+/** Turns undici's callbacks for one request into `ResponseEvents`. */
+class ResponseReader implements Dispatcher.DispatchHandler {
+  /** Null once the request has ended. */
+  #events: ResponseEvents | null;
+  #head!: ResponseHead;
+  /** The parts of the body that arrived together with the head. */
+  readonly #pieces: Buffer[] = [];
+  #stream: Readable | null = null;
+
+  constructor(events: ResponseEvents) {
+    this.#events = events;
+  }
+
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    if (this.#events === null) controller.abort(closed());
+    else this.#events.sending?.();
+  }
+
+  onResponseStart(
+    controller: Dispatcher.DispatchController,
+    status: number,
+    headers: { [name: string]: string | string[] | undefined },
+  ): void {
+    if (status < 200) return;
+    for (const name in headers) {
+      const value = headers[name];
+      if (Array.isArray(value)) headers[name] = value.join(', ');
+    }
+    this.#head = { status, headers: headers as HeaderFields };
+    // By then, undici has parsed all bytes that have arrived.
+    queueMicrotask(() => this.#openStream(controller));
+  }
+
+  onResponseData(controller: Dispatcher.DispatchController, piece: Buffer): void {
+    if (this.#stream === null) this.#pieces.push(piece);
+    else if (!this.#stream.push(piece)) controller.pause();
+  }
+
+  onResponseEnd(): void {
+    if (this.#stream === null) {
+      const pieces = this.#pieces;
+      const body = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
+      this.#events?.answered({ ...this.#head, body });
+    }
+    this.end(null);
+  }
+
+  onResponseError(_: unknown, error: Error): void {
+    this.end(error);
+  }
+
+  end(error: Error | null): void {
+    const events = this.#events;
+    if (events === null) return;
+    this.#events = null;
+    if (error === null) this.#stream?.push(null);
+    else this.#stream?.destroy(error);
+    events.ended(error);
+  }
+
+  #openStream(controller: Dispatcher.DispatchController): void {
+    if (this.#events === null) return;
+    const body = new Readable({ read: () => controller.resume() });
+    for (const piece of this.#pieces.splice(0)) body.push(piece);
+    // The consumer detects errors with `finished`, which also reports earlier ones.
+    this.#stream = body.on('error', () => {});
+    this.#events.answered({ ...this.#head, body });
+  }
 }

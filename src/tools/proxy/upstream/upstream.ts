@@ -8,8 +8,12 @@ import { RAFT_SOCKET_OPTIONS } from '../../../runtime/node/links.ts';
 import { requireNetPermission } from '../../../util/permissions.ts';
 import { STREAM_PATH } from '../../../wire/stream/stream.ts';
 import { IDLE_MS } from '../limits.ts';
-import { NodeConnection, type NodeRequest, type NodeResponse } from './connection.ts';
-import type { HeaderFields } from './response-parser.ts';
+import {
+  type HeaderFields,
+  NodeConnection,
+  type NodeRequest,
+  type NodeResponse,
+} from './connection.ts';
 
 /** An `unready` node responds, but has no leader, is catching up or is stopping. */
 export type Health = 'ready' | 'unready' | 'down';
@@ -99,6 +103,10 @@ export class Upstream {
     let connection = this.#idle.pop();
     while (connection?.isOpen === false) connection = this.#idle.pop();
     let socket: Socket | undefined;
+    let isSent = false;
+    const sending = (): void => {
+      isSent = true;
+    };
     const abort = (): void => {
       if (this.inFlight.has(abort))
         (connection ?? socket)?.destroy(new Error('the request was aborted'));
@@ -107,20 +115,24 @@ export class Upstream {
     const answer = new Promise<NodeResponse>((answered, reject) => {
       const ended = (error: Error | null): void => {
         this.inFlight.delete(abort);
-        if (error !== null) reject(error);
-        else this.#release(connection!);
+        if (error === null) {
+          this.#release(connection!);
+          return;
+        }
+        connection?.destroy();
+        reject(error);
       };
       const begin = (): void => {
         connection ??= new NodeConnection(socket!.off('error', ended).on('data', this.#received));
         connection.send(
           { ...request, target: this.basePath + request.target },
-          { answered, ended },
+          { sending, answered, ended },
         );
       };
       if (connection === undefined) socket = this.connect(begin).on('error', ended);
       else begin();
     });
-    return { response: answer, abort, isSent: () => connection !== undefined };
+    return { response: answer, abort, isSent: () => isSent };
   }
 
   dial(headers: HeaderFields, databasePath: string = ''): WebSocket {
