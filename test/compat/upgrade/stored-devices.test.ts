@@ -2,7 +2,13 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { type NodeConfig, type RunningNode, startNode } from '../../../src/exports/index.ts';
+import {
+  type NodeConfig,
+  type OfflineNode,
+  type RunningNode,
+  type StartOptions,
+  startNode,
+} from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { forgetLog } from '../../support/compact-log.ts';
@@ -63,10 +69,10 @@ async function openPair(release: string, name: string) {
     return closing(await startNode({ dataDir, listen, secretApi: SECRET_API, log, ...more }));
   }
 
-  async function startDevice(more: NodeConfig, start = startNode): Promise<RunningNode> {
+  async function startDevice(more: StartOptions, start = startNode) {
     const dataDir = join(folder, name, 'device');
     return closing(
-      await start({ dataDir, observe: [`http://${listen}`], offline: true, log, ...more }),
+      await start({ dataDir, observe: [`http://${listen}`], log, ...more, offline: true }),
     );
   }
 
@@ -79,7 +85,7 @@ async function whenUpgraded({ client }: RunningNode): Promise<void> {
 }
 
 /** The write that the server had rejected stays rejected, and is the only one. */
-async function expectUploaded({ sync }: RunningNode): Promise<void> {
+async function expectUploaded({ sync }: OfflineNode): Promise<void> {
   await expect
     .poll(() => sync.status())
     .toMatchObject({ online: true, pending: 0, rejected: 1, held: null });

@@ -4,10 +4,9 @@ import { createHash } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { startNode } from '../../../src/exports/index.ts';
-import { Login } from '../../../src/observer/login.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { MAIN, patientClient } from '../../support/process-cluster.ts';
@@ -181,16 +180,13 @@ describe.each(ciOrCampaign(IN_CI, RELEASES))('data stored by %s', (release) => {
     });
   });
 
-  test('a device shows its unsent and rejected writes offline, and then uploads each once', {
+  test('a device of the API secret uploads each unsent write once, and keeps its rejected one', {
     timeout: 120_000,
   }, async () => {
-    const { rows, pending, rejected } = expectedOf('device') as unknown as Queries;
+    const { rows, rejected } = expectedOf('device') as unknown as Queries;
     const todos = { 'SELECT * FROM todos ORDER BY id': rows! };
     const [client, urls] = await startOn(join(folder, 'killed'));
     let isSignedIn = false;
-    // The API secret names no user, so the device would show nothing until it has connected and uploaded its writes.
-    const unhidden = vi.spyOn(Login.prototype, 'mayRead', 'get').mockReturnValue(true);
-    onTestFinished(() => unhidden.mockRestore());
     const device = await startNode({
       observe: urls,
       offline: true,
@@ -211,9 +207,10 @@ describe.each(ciOrCampaign(IN_CI, RELEASES))('data stored by %s', (release) => {
           Array.isArray(params) ? params.map(plain) : params,
         ]),
       );
-    await expectRows(device.client, todos);
-    expect(statementsOf(await sync.pending())).toEqual(pending);
-    unhidden.mockRestore();
+    // The API secret names no user, so only the cluster can show that the rows are this caller's.
+    await expect(device.client.query('SELECT 1', [], { timeoutMs: 300 })).rejects.toMatchObject({
+      code: 'NOT_READY',
+    });
     isSignedIn = true;
     await expect.poll(() => sync.status()).toMatchObject({ pending: 0, held: null });
     expect(statementsOf(await sync.rejected())).toEqual(rejected);

@@ -4,6 +4,7 @@
 // @ts-ignore
 import { EventEmitter } from 'events';
 
+/** A function that an event calls. */
 // biome-ignore lint/suspicious/noExplicitAny: each event has its own arguments
 export type Listener = (...args: any[]) => void;
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import type { NodeConfig, RunningNode } from '../../../../src/exports/index.ts';
+import type { OfflineNode, RunningNode, StartOptions } from '../../../../src/exports/index.ts';
 import { Provider } from '../../../support/jwt-provider.ts';
 import { eventually } from '../../../support/process-cluster.ts';
 import { releasedPackage } from '../../../support/released.ts';
@@ -38,21 +38,24 @@ class Pair {
     rmSync(this.path(name), { recursive: true });
   }
 
-  startServer(more: NodeConfig = {}, name: string = 'server'): Promise<RunningNode> {
+  startServer(more: StartOptions = {}, name: string = 'server'): Promise<RunningNode> {
     return this.#start(name, { listen: LISTEN, secretApi: SECRET_API, ...more });
   }
 
-  async startDevice(more: NodeConfig, name: string = 'device'): Promise<RunningNode> {
+  async startDevice(
+    more: StartOptions,
+    name: string = 'device',
+  ): Promise<OfflineNode & RunningNode> {
     const device = await this.#start(name, {
       observe: [`http://${LISTEN}`],
       offline: true,
       ...more,
     });
     await device.client.ready();
-    return device;
+    return device as OfflineNode & RunningNode;
   }
 
-  async #start(name: string, config: NodeConfig): Promise<RunningNode> {
+  async #start(name: string, config: StartOptions): Promise<RunningNode> {
     const { startNode } = await releasedPackage(this.#release);
     return startNode({ dataDir: this.path(name), log: 'silent', ...config });
   }
