@@ -2,6 +2,7 @@
  * A mock node service that records requests and returns preset results, for tests of API routing,
  * validation and encoding. `test/support/conformance/http.ts` tests database behaviour against real nodes.
  */
+
 import type {
   AdminRequest,
   ClusterStatus,
@@ -17,6 +18,7 @@ import { ByteWriter } from '../../src/wire/bytes.ts';
 import type { DecodedOperation } from '../../src/wire/operation.ts';
 import { decodeOperation } from '../../src/wire/operation-reader.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
+import { SqlError } from '../../wasm/engine.ts';
 
 export const STATUS: ClusterStatus = {
   clusterId: '00000000000abc',
@@ -99,6 +101,7 @@ export function createRecorder(): Recorder {
     openExport: () => ({
       ...({} as ReturnType<NodeService['openExport']>),
       index: 40,
+      readers: { take: notADatabase, instant: notADatabase, crashed() {} },
       bytes: recorder.chunks.reduce(
         (sum, chunk) => sum + (chunk instanceof Error ? 0 : chunk.length),
         0,
@@ -119,6 +122,10 @@ export function createRecorder(): Recorder {
     shutdown: (done) => done(null),
   };
   return recorder;
+}
+
+function notADatabase(): never {
+  throw new SqlError('sql', 26, 'SQLITE_NOTADB', 'file is not a database');
 }
 
 /** An API call with a JSON body. */

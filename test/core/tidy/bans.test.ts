@@ -120,8 +120,10 @@ describe('determinism', () => {
       (name) => `src/${name}`,
     );
     folders.push('src/features/devices/sharing/node', 'src/features/devices/sharing/wire');
-    // These two format the time of a log line, and encode the user's Date values.
-    const all = sources(folders).filter(({ path }) => !/\/(logger|structured)\.ts$/.test(path));
+    // These format the time of a log line, encode the user's Date values, and convert a given time to a zone.
+    const all = sources(folders).filter(
+      ({ path }) => !/\/(logger|structured|time-zone)\.ts$/.test(path),
+    );
     expect(all.flatMap((s) => violations(s, CLOCKS_AND_CHANCE))).toEqual([]);
   });
 });

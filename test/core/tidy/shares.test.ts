@@ -160,7 +160,7 @@ test('places that refuse a request for lack of capacity', () => {
       'wire/write-order:1 state-machine/sessions/admission:1',
     'is a helper': 'node/overloaded:1',
     'reports a failed disk': 'state-machine/database/trial:1',
-    'applies to each database, or to a client of one request': 'client/remote/held-calls:1',
+    'applies to each database, or to a client of one request': 'client/remote/waiting-calls:1',
     'applies to each database': `state-machine/modules/topics/groups:1 state-machine/modules/locks:3
       state-machine/modules/counters:1 state-machine/steps/restore/state:1 state-machine/sessions/deferral:1
       features/compat/hrana/socket/streams:1 features/devices/offline/sync-client:1
