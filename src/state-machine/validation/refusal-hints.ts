@@ -6,7 +6,6 @@ import {
   COLUMNS_MAX,
   COMPOUND_TERMS_MAX,
   EXPRESSION_DEPTH_MAX,
-  LIMITS_BELOW_LEVEL_3,
   NAMED_PARAMETERS_MAX,
 } from '../../../wasm/limits.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../../util/error.ts';
@@ -19,7 +18,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_ERROR',
     /^too many terms in compound SELECT/,
-    `UNION, EXCEPT and INTERSECT can combine at most ${COMPOUND_TERMS_MAX} SELECTs (in a write, ${LIMITS_BELOW_LEVEL_3.compoundTerms} until all nodes run Quorlite 0.3); write rows as VALUES (…), (…), which has no such limit`,
+    `UNION, EXCEPT and INTERSECT can combine at most ${COMPOUND_TERMS_MAX} SELECTs; write rows as VALUES (…), (…), which has no such limit`,
   ],
   [
     'SQL_ERROR',
@@ -29,7 +28,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_ERROR',
     /^near "(ORDER|LIMIT)": syntax error$/i,
-    'the order of clauses is WHERE, RETURNING, ORDER BY, LIMIT; UPDATE and DELETE accept the last two once all nodes run Quorlite 0.3, but not in a trigger; put double quotes around a name that is a keyword',
+    'the order of clauses is WHERE, RETURNING, ORDER BY, LIMIT; UPDATE and DELETE accept the last two, but not in a trigger; put double quotes around a name that is a keyword',
   ],
   [
     'SQL_ERROR',
@@ -43,13 +42,8 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   ],
   [
     'SQL_ERROR',
-    /no such function: (regexp(_like|_substr|_capture|_replace)?|uuid[47]|sha256|casefold|unicode_(lower|upper))$/i,
-    'it is available once all nodes run Quorlite 0.3',
-  ],
-  [
-    'SQL_ERROR',
     /no such table: (main\.)?generate_series$/i,
-    "generate_series is available with the engine 'sqlite' once all nodes run Quorlite 0.3; WITH RECURSIVE works everywhere",
+    "generate_series is available with the engine 'sqlite'; WITH RECURSIVE works everywhere",
   ],
   [
     'SQL_ERROR',
@@ -64,17 +58,12 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_ERROR',
     /^too many columns/,
-    `a table, a result or a GROUP BY can have at most ${COLUMNS_MAX} columns (in a write, ${LIMITS_BELOW_LEVEL_3.columns} until all nodes run Quorlite 0.3)`,
+    `a table, a result or a GROUP BY can have at most ${COLUMNS_MAX} columns`,
   ],
   [
     'SQL_ERROR',
     /^no such module: (fts5|rtree)/,
     "full-text search and R-Tree require the engine 'sqlite'",
-  ],
-  [
-    'SQL_NOT_ALLOWED',
-    /TEMP objects are not allowed|writing to sqlite_sequence is not allowed/,
-    'it is allowed in a write once all nodes run Quorlite 0.3',
   ],
   [
     'SQL_NOT_ALLOWED',
@@ -89,7 +78,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_NOT_ALLOWED',
     /PRAGMA \S+ is not allowed: Quorlite makes/,
-    `these PRAGMAs are also accepted, as statements but not as pragma_… tables (in writes, only once all nodes run Quorlite 0.2): ${EMULATED_PRAGMAS}; reads also accept module_list`,
+    `these PRAGMAs are also accepted, as statements but not as pragma_… tables: ${EMULATED_PRAGMAS}; reads also accept module_list`,
   ],
   [
     'BAD_REQUEST',

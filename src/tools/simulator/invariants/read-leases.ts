@@ -6,10 +6,10 @@ import type { LogIndex } from '../../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { Violation } from '../contract.ts';
 
-/** A node of an earlier release has no `leases`. */
+/** A node of release 0.7 has no `leases.own`. */
 interface Holder {
   readonly raft: Raft;
-  readonly leases?: ReadLeases;
+  readonly leases: Partial<ReadLeases>;
 }
 
 /** Checks rules Q1 to Q8 without waiting for a client to read at the right moment. It includes paused nodes. */
@@ -21,7 +21,7 @@ export function watchReadLeases(cluster: Cluster): void {
       committed = Math.max(committed, node?.inside.replica.raft.commit ?? 0);
     for (const { id, node } of cluster.machines) {
       const holder: Holder | undefined = node?.inside.replica;
-      const index = holder?.leases?.own.readIndex(holder.raft) ?? null;
+      const index = holder?.leases.own?.readIndex(holder.raft) ?? null;
       if (holder === undefined || index === null) continue;
       if (!holding.has(holder)) cluster.run.count('cluster holders of read leases');
       holding.add(holder);

@@ -6,7 +6,6 @@
 import type { Node } from '../../../node/node.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import { stagedCommit } from '../../../state-machine/pages/staged.ts';
-import { MAIN } from '../../../wire/databases.ts';
 import type { LogIndex, Term } from '../../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
@@ -170,14 +169,13 @@ export class Invariants {
   }
 }
 
-/** The state machine of an earlier release has neither `databases` nor `database`. */
 function summaryOf(main: StateMachine): Pick<Applied, 'hash' | 'databases' | 'pages' | 'schemaAt'> {
-  const all = main.databases ? databasesById(main) : [main];
   const databases: { [name: string]: string } = {};
   const pages: { [name: string]: string } = {};
+  const all = databasesById(main);
   for (const one of all) {
-    const name = one.database?.name ?? MAIN;
-    const staged = one.modules?.recordsIfAny?.(stagedCommit)?.get('');
+    const { name } = one.database;
+    const staged = one.modules?.recordsIfAny(stagedCommit)?.get('');
     databases[name] = one.databaseHash();
     pages[name] = staged?.baseHash ?? databases[name].slice(0, PAGE_HASH_DIGITS);
   }
