@@ -152,6 +152,9 @@ describeFiles('the records of files', () => {
     const read = `return withFile('a.db', valuesOf)`;
     // The first record has no application, like those of release 0.7.
     await runOnce(scratchDirectory(), env, `add('a.db', 1)`);
+    const withMirror = scratchDirectory();
+    expect(await runOnce(withMirror, env, read)).toEqual([1]);
+    writeFileSync(join(withMirror, 'package.json'), JSON.stringify({ name: 'wiki' }));
     const shop = packageNamed('shop');
     expect(await runOnce(shop, env, read)).toEqual([1]);
     expect((await infoOf(node.client, 'a.db')).file?.application).toBe('shop');
@@ -160,6 +163,8 @@ describeFiles('the records of files', () => {
       for (const call of [`add('a.db', 2)`, `fs.existsSync('a.db')`])
         expect((await other.failure(call)).message, call).toContain('QUORLITE_APPLICATION=shop');
     }
+    const shared = await startApplication(withMirror, env).failure(`add('a.db', 2)`);
+    expect(shared.message).toContain('QUORLITE_APPLICATION=shop');
     const blog = packageNamed('blog');
     expect(await runOnce(blog, { ...env, QUORLITE_DATABASE_PREFIX: 'b.' }, read)).toEqual([]);
     const renamed = { ...env, QUORLITE_APPLICATION: 'shop' };

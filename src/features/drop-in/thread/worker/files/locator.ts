@@ -154,8 +154,9 @@ export class Locator {
     const isEncrypted = this.encryption === 'on';
     const base = { path, name, cluster, id, info, isEncrypted, sidecar, record, found };
     const isOwn = stamp?.cluster === cluster && stamp.database === id;
-    // Programs that open the very same file share its data, as with SQLite.
-    if (info !== null && !(isOwn && isHere) && this.#application.isOfOther(path, info))
+    // If only the mirror leads to the database, this is the other application's file. Both share it, as with SQLite.
+    const isSameFile = isOwn && isHere && name !== usual;
+    if (info !== null && !isSameFile && this.#application.isOfOther(path, info))
       throw ofOtherApplication(path, this.#application.name, info);
     if (isOwn) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
