@@ -236,7 +236,8 @@ describe('the grant databases', () => {
     const earlier = jwtOf(second - 1);
     expect(await query(earlier)).toMatchObject({ status: 403, code: 'FORBIDDEN' });
     expect((await send(earlier, '/v1/databases')).databases).toEqual([]);
-    expect((await query(jwtOf(undefined))).status).toBe(401);
+    for (const iat of [undefined, (second - 1) * 1000, second + 30 * 86_400])
+      expect((await query(jwtOf(iat))).status).toBe(401);
     for (const token of [jwtOf(second), jwtOf(second - 1, ['new*']), jwtOf(undefined, ['new*'])])
       expect((await query(token)).status).toBe(200);
   });

@@ -50,7 +50,7 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const id = `jwt:${bytesToHex(hash.subarray(0, 16))}`;
   const expiresAt = Math.floor(Number(exp) * 1000);
   // The names in `jwt.defaultGrant` are the operator's, who means their current databases.
-  const issuedAt = given === config.defaultGrant ? undefined : issueTimeOf(claims['iat'], grant);
+  const issuedAt = given === config.defaultGrant ? undefined : issueTimeOf(claims, grant);
   return { kind: 'jwt', name: sub, id, grant, issuedAt, expiresAt };
 }
 
