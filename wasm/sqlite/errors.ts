@@ -22,7 +22,7 @@ export const EQUAL_ROWS =
 
 /** Follows the name of a function of `counters.ts`. In a write, it is replicated state. */
 export const UNKNOWN_COUNTER =
-  "would return a value from an earlier call, which is not known, so the statement was not applied: use the write's lastInsertRowid, rowsAffected or RETURNING, or send both statements in one transaction";
+  "would return a value from an earlier call, which is not known, so the statement was not applied: use the write's lastInsertRowid, rowsAffected or RETURNING, or send both statements in one txn, or after begin()";
 
 export interface ErrorContext {
   /** The message of a refusal by the authorizer or the SQL checks, if any. */

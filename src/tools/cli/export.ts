@@ -96,6 +96,7 @@ async function runExport(invocation: Invocation): Promise<void> {
   if (dataDir !== undefined && urls.length > 0)
     throw new UsageError('--data-dir cannot be combined with URLs');
   if (dataDir !== undefined) refuseFlags(flags, ['token', 'tls'], 'with --data-dir');
+  if (path === '-') refuseFlags(flags, ['force'], 'with standard output');
   if (dataDir === undefined && hasEncryptionFlag(invocation))
     throw new UsageError('encryption keys apply only with --data-dir; exports are not encrypted');
   const run = async (client: Client): Promise<void> => {

@@ -14,7 +14,7 @@ export function isOutdatedClient({ level, agent }: StreamHello): boolean {
 export function outdatedClient(): QuorliteError {
   return new QuorliteError(
     'NOT_SUPPORTED',
-    `this client is too old for the cluster: upgrade it to ${releaseOf(LEVEL_FLOOR)}, and restart or reload it`,
+    `this client is too old for the cluster: upgrade it to the cluster's release, and restart or reload it`,
     { outcome: 'not-applied' },
   );
 }

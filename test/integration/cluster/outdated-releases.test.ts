@@ -17,7 +17,7 @@ import { startProxy } from '../../support/proxies.ts';
 import { SECRET, startSharingServer } from '../../support/shared-device-server.ts';
 import { HELLOS, NODES, PULL, SINGLE_CALL } from './released-frames.ts';
 
-const UPGRADE_CLIENT = /too old.*upgrade it to Quorlite 0\.7 or newer/;
+const UPGRADE_CLIENT = /too old.*upgrade it to the cluster's release/;
 
 function bytesOf(hex: string): Uint8Array<ArrayBuffer> {
   return new Uint8Array(Buffer.from(hex, 'hex'));
