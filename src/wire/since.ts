@@ -191,3 +191,5 @@ export const fileApplications = 8;
 export const wrongIndexes = 8;
 /** Hashed state, and the limits that decide whether a write is applied, do not depend on the wording of an error. */
 export const wordingFreeState = 8;
+/** `UPDATE … FROM … LIMIT` fails if its FROM or WHERE clause calls a random function. */
+export const limitedJoins = 8;

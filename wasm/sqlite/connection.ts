@@ -212,6 +212,8 @@ export abstract class Connection extends D1Compiler implements Contract {
 
   /** Whether the statement was rewritten by the rules of an earlier feature level. */
   #isOutdated({ text }: CompiledStatement): boolean {
+    if (text.rewritten?.checksJoin === false && this.featureLevel >= Since.limitedJoins)
+      return true;
     return text.rewritten?.checksCount === false && this.featureLevel >= Since.limitedViews;
   }
 

@@ -3,6 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { withD1Marker } from '../../src/sql/d1-marker.ts';
 import * as Since from '../../src/wire/since.ts';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { SqlError, type SqlValue, type Writer } from '../engine.ts';
@@ -82,6 +83,7 @@ test
   .each([
     ...[...'twrsvf'].map((table) => [table, Since.rewrittenStatements] as const),
     ...[...'sv'].map((table) => [table, Since.limitedViews] as const),
+    ...[...'tv'].map((table) => [table, Since.limitedJoins] as const),
   ])('on %s at feature level %i, the results are those of sqlite3', (table, level) => {
   writer.featureLevel = level;
   const parts = fc.tuple(...PARTS.map((choices) => fc.constantFrom(...choices)));
@@ -175,6 +177,43 @@ describe('a limit among equal rows', () => {
     expect(logged()).toEqual([1, 1, 1]);
     writer.featureLevel = Since.limitedViews;
     expect(() => run(sql)).toThrow(SPLIT);
+  });
+});
+
+describe('a random function in UPDATE with FROM', () => {
+  const TWICE = /would evaluate the non-deterministic function \w+\(\) twice/;
+
+  beforeEach(() => {
+    writer.exec(`CREATE VIEW sample AS SELECT * FROM u WHERE random() > 0;
+      CREATE TRIGGER logs AFTER UPDATE ON t BEGIN INSERT INTO log VALUES (random()); END`);
+  });
+
+  test.each([
+    'UPDATE t SET b = m FROM u WHERE n = a AND RANDOM() > ? LIMIT 2',
+    'UPDATE w SET b = u.m FROM u JOIN u AS z ON uuid4() > uuid7() LIMIT 2',
+    'UPDATE t SET b = m FROM sample WHERE n = a LIMIT 2',
+    'WITH c AS (SELECT randomblob(1) AS r) UPDATE t SET b = r FROM c ORDER BY r LIMIT 2',
+  ])('is refused, but not at earlier feature levels: %s', (sql) => {
+    run(sql);
+    writer.featureLevel = Since.limitedJoins;
+    expect(() => run(sql)).toThrow(TWICE);
+    expect(errorOf(sql).message).toMatch(TWICE);
+  });
+
+  test("is refused in D1's dialect, after a double-quoted string", () => {
+    writer.featureLevel = Since.limitedJoins;
+    const sql = withD1Marker('UPDATE t SET b = m FROM u WHERE n <> "text" AND n = a');
+    expect(run(`${sql} RETURNING a LIMIT 2`)).toHaveLength(2);
+    expect(() => run(`${sql} AND random() > 0 LIMIT 2`)).toThrow(TWICE);
+  });
+
+  test.each([
+    'UPDATE t SET b = random() FROM u WHERE n = a RETURNING random() ORDER BY random() LIMIT 2',
+    'UPDATE t SET b = m FROM (SELECT * FROM u ORDER BY random() LIMIT 2) WHERE n = a RETURNING a',
+    'UPDATE t SET b = 0 WHERE random() NOT NULL RETURNING a LIMIT 2',
+  ])('is allowed where it is evaluated once: %s', (sql) => {
+    writer.featureLevel = Since.limitedJoins;
+    expect(run(sql)).toHaveLength(2);
   });
 });
 

@@ -3,6 +3,7 @@
  * the same engine, so the statement is rewritten as SQLite itself would: `WHERE rowid IN (SELECT rowid … ORDER BY … LIMIT …)`.
  * Only a statement that SQLite has rejected gets here. The rewrite decides the results of log entries from feature level 3.
  */
+import { hasD1Marker, withD1Marker } from '../../src/sql/d1-marker.ts';
 import { foldCase, quotedName, quotedText } from '../../src/sql/names.ts';
 import { endOfToken, kindAt, skipBlank, Tokens } from '../../src/sql/tokenizer.ts';
 import * as Since from '../../src/wire/since.ts';
@@ -10,7 +11,8 @@ import { SqlError } from '../engine.ts';
 import { SQLITE } from './codes.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import { EQUAL_ROWS, plainError } from './errors.ts';
-import type { Rewritten } from './statement.ts';
+import type { CompiledStatement, Rewritten } from './statement.ts';
+import { TableCollector } from './tables.ts';
 
 const SYNTAX_ERROR = /syntax error|^incomplete input$/;
 const FIRST_WORD = /^(?:explain|with|update|delete)$/i;
@@ -23,6 +25,8 @@ const PARAMETERS_MAX = 32_766;
 const ROWID_NAMES = ['rowid', '_rowid_', 'oid'];
 /** The common table expression that holds the selected rows of a target without a key. */
 const SELECTED = '"rows within the limit"';
+/** The built-in functions whose result can differ between two calls in one statement. */
+export const RANDOM_FUNCTIONS: readonly string[] = ['random', 'randomblob', 'uuid4', 'uuid7'];
 
 /** The location of a statement in a script. */
 export interface Source {
@@ -46,6 +50,7 @@ interface Span {
 /** Clauses include their keywords. */
 interface LimitedWrite extends Partial<Record<(typeof CLAUSES)[number], Span>> {
   readonly verb: string;
+  readonly verbAt: number;
   /** Everything before the first clause. It ends with the table. */
   readonly head: Span;
   /** The offset of the table's name, or of its database. */
@@ -92,27 +97,55 @@ export function compileLimitedWrite(
     throw plainError(SQLITE.ERROR, `ORDER BY without LIMIT on ${write.verb.toUpperCase()}`);
   const text = new RewrittenText(given, write.numbers);
   const checksCount = connection.featureLevel >= Since.limitedViews;
-  text.add(...rewrite(write, targetOf(connection, given, write), checksCount));
-  const rewritten = { sql: text.sql, given, from, names: write.names, columns, checksCount };
+  const checksJoin = connection.featureLevel >= Since.limitedJoins;
+  const target = targetOf(connection, given, write);
+  text.add(...rewrite(write, target, checksCount));
+  const checks = { checksCount, checksJoin };
+  const rewritten = { sql: text.sql, given, from, names: write.names, columns, ...checks };
   const statement = compile(connection, text.sql, rewritten, (error) =>
     // The only parenthesis that can be unexpected closes the subquery after an incomplete clause.
     error.message.startsWith('near ")"') && text.offsetOf(error.offset) < 0
       ? plainError(SQLITE.ERROR, 'incomplete input')
       : at(error, text.offsetOf(error.offset)),
   );
+  const join = checksJoin ? joinOf(given, write, target) : null;
+  if (join !== null) refuseRandomJoin(connection, statement, join);
   return { statement, next: write.next };
 }
 
+/** Finalizes `statement` if it throws. The authorizer also reports the functions of views and common table expressions. */
+function refuseRandomJoin(connection: Compiler, statement: CompiledStatement, join: string): void {
+  const collector = new TableCollector(false);
+  const functions = new Set<string>();
+  collector.functions = functions;
+  try {
+    connection.collectTables(join, statement.rights, collector);
+    const name = RANDOM_FUNCTIONS.find((one) => functions.has(one));
+    if (name !== undefined) throw plainError(SQLITE.ERROR, repeatedCallMessage(name));
+  } catch (error) {
+    statement.finalize();
+    throw error;
+  }
+}
+
+export function repeatedCallMessage(name: string): string {
+  return `UPDATE with FROM and LIMIT would evaluate the non-deterministic function ${name}() twice, so the statement was not applied: call it in SET or ORDER BY, or move the LIMIT into a subquery`;
+}
+
+interface RewrittenWrite extends Pick<LimitedWrite, 'next' | 'names'> {
+  readonly sql: string;
+  /** See `joinOf`. The caller must refuse the statement if this query calls a non-deterministic function. */
+  readonly join: string | null;
+}
+
 /** Only rewrites the statement, for a connection that compiles it itself. Null if it is no such UPDATE or DELETE. */
-export function rewriteLimitedWrite(
-  connection: SchemaReader,
-  sql: string,
-): (Pick<LimitedWrite, 'next' | 'names'> & { readonly sql: string }) | null {
+export function rewriteLimitedWrite(connection: SchemaReader, sql: string): RewrittenWrite | null {
   const write = parse({ sql, from: 0, maxLength: Infinity });
   if (write?.limit === undefined) return null;
   const text = new RewrittenText(sql, write.numbers);
-  text.add(...rewrite(write, targetOf(connection, sql, write), true));
-  return { sql: text.sql, next: write.next, names: write.names };
+  const target = targetOf(connection, sql, write);
+  text.add(...rewrite(write, target, true));
+  return { sql: text.sql, next: write.next, names: write.names, join: joinOf(sql, write, target) };
 }
 
 function isSyntaxError(error: unknown): boolean {
@@ -168,7 +201,7 @@ function parse({ sql, from: start, maxLength }: Source): LimitedWrite | null {
   if (!tokens.take('FROM') && tokens.take('OR')) tokens.next();
   const { names, numbers } = parameters;
   const next = Math.min(from + 1, sql.length);
-  return { ...spans, verb, head, target: tokens.at, joins, next, names, numbers };
+  return { ...spans, verb, verbAt, head, target: tokens.at, joins, next, names, numbers };
 }
 
 /** Numbers parameters as SQLite does, because the rewrite reorders and repeats them. */
@@ -224,15 +257,33 @@ function targetOf(connection: SchemaReader, sql: string, { target, head }: Limit
 
 type Piece = string | Span | undefined;
 
+/** The FROM clause that has the target and the tables that an UPDATE joins to it. */
+function sourceOf({ head, from, joins }: LimitedWrite, { table, alias, indexed }: Target): Piece[] {
+  const source: Piece[] = [`FROM ${table} AS ${alias}`, { from: indexed, to: head.to }];
+  if (from === undefined) return source;
+  const terms = withoutKeyword(from, 'FROM');
+  // SQLite drops the alias of a single table in parentheses.
+  return [...source, ',', ...(joins ? ['(', terms, ')'] : [terms])];
+}
+
+/** A query of the clauses that the rewrite of `UPDATE … FROM` evaluates twice. Null for a statement without FROM. */
+function joinOf(sql: string, write: LimitedWrite, target: Target): string | null {
+  const { head, verbAt, from, where, numbers } = write;
+  if (from === undefined) return null;
+  const text = new RewrittenText(sql, numbers);
+  text.add({ from: head.from, to: verbAt }, 'SELECT 1', ...sourceOf(write, target), where);
+  return hasD1Marker(sql, head.from) ? withD1Marker(text.sql) : text.sql;
+}
+
 function rewrite(write: LimitedWrite, target: Target, checksCount: boolean): Piece[] {
-  const { head, set, from, where, returning, order, limit, joins } = write;
-  const { table, alias, indexed, hasKey } = target;
+  const { head, set, from, where, returning, order, limit } = write;
+  const { alias, indexed, hasKey } = target;
   const keyOf = (prefix: string): string =>
     target.columns
       // NULL equals nothing, and a column's collation or affinity could make different values equal.
       .map((one) => (hasKey ? prefix + one : `typeof(${prefix}${one}), ifnull(${prefix}${one}, 0)`))
       .join(', ');
-  const source: Piece[] = [`FROM ${table} AS ${alias}`, { from: indexed, to: head.to }];
+  const source = sourceOf(write, target);
   const start: Piece[] = [{ from: head.from, to: indexed }, set, from, 'WHERE'];
   /** `candidates` is the outer statement up to its condition, as the end of a SELECT. */
   function isSelected(key: string, select: Piece[], candidates: Piece[]): Piece[] {
@@ -246,9 +297,6 @@ function rewrite(write: LimitedWrite, target: Target, checksCount: boolean): Pie
     return [...start, ...isSelected(keyOf(''), select, [source[0], 'WHERE']), returning];
   }
   const key = keyOf(`${alias}.`);
-  const terms = withoutKeyword(from, 'FROM');
-  // SQLite drops the alias of a single table in parentheses.
-  source.push(',', ...(joins ? ['(', terms, ')'] : [terms]));
   const select = [...source, where, hasKey ? `GROUP BY ${key}` : '', order, limit];
   const joined = where === undefined ? [] : ['(', withoutKeyword(where, 'WHERE'), ') AND'];
   const candidates = [...source, 'WHERE', ...joined];

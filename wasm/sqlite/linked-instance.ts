@@ -183,6 +183,7 @@ export class LinkedInstance {
     if (!connection.hasTemp || schema !== 'temp') collector?.note(action, name);
     if (action === ACTION.READ)
       collector?.columns?.push([name, instance.text(second) ?? '', instance.text(trigger) ?? '']);
+    if (action === ACTION.FUNCTION) collector?.functions?.add(instance.text(second) ?? '');
     if (action === ACTION.INSERT && !connection.isCompiling && name.endsWith('_config'))
       connection.wroteOptions = true;
     if (

@@ -32,6 +32,8 @@ export interface Rewritten {
   readonly columns?: readonly string[];
   /** For a write with LIMIT: whether the feature level made it check the number of rows that it matches. */
   readonly checksCount?: boolean;
+  /** For a write with LIMIT: whether the feature level refuses random functions in its join. */
+  readonly checksJoin?: boolean;
 }
 
 /** A statement's location in its SQL string. */

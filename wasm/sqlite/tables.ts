@@ -30,6 +30,8 @@ export class TableCollector {
   isCertain = true;
   /** Filled only if it is set. */
   columns: ColumnRead[] | null = null;
+  /** The names of the called functions. Filled only if it is set. */
+  functions: Set<string> | null = null;
   readonly #read = new Set<string>();
   readonly #written = new Set<string>();
 

@@ -3,7 +3,11 @@
 import { ACTION } from '../../../wasm/sqlite/authorizer.ts';
 import { SQLITE } from '../../../wasm/sqlite/codes.ts';
 import { SqlFailure } from '../../../wasm/sqlite/extension.ts';
-import { rewriteLimitedWrite } from '../../../wasm/sqlite/limited-writes.ts';
+import {
+  RANDOM_FUNCTIONS,
+  repeatedCallMessage,
+  rewriteLimitedWrite,
+} from '../../../wasm/sqlite/limited-writes.ts';
 import { withColumnOption } from '../../../wasm/vector/definition.ts';
 import { foldCase, quotedText } from '../../sql/names.ts';
 import { firstTokens, tokensOf, unquoted } from '../../sql/tokenizer.ts';
@@ -246,10 +250,19 @@ export class Compiler {
       const rowsOf = (query: string) => local.rows(query, false);
       const limited = rewriteLimitedWrite({ rowsOf, hasTemp: this.hasLocalSchemas }, sql);
       if (limited === null) throw error;
+      if (limited.join !== null) this.#refuseRandomJoin(limited.join);
       return { ...local.compile(limited.sql), length: limited.next, names: limited.names };
     } finally {
       this.#facts = outer;
     }
+  }
+
+  #refuseRandomJoin(join: string): void {
+    const facts = new Facts();
+    this.#compileWith(facts, join).statement?.finalize();
+    const names = [...RANDOM_FUNCTIONS, ...this.#local.nondeterministicNames];
+    const name = names.find((one) => facts.functions.has(one));
+    if (name !== undefined) throw new SqliteFailure(SQLITE.ERROR, repeatedCallMessage(name));
   }
 
   /** Checks the CREATE INDEX of a vector index, and compiles it again with the type of its column, as the nodes do. */

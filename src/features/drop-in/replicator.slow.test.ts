@@ -61,6 +61,21 @@ describe.each([
     expect(retained).toBe(0);
   });
 
+  test('UPDATE with FROM and LIMIT never evaluates a non-deterministic function twice', async () => {
+    const flags = { deterministic: false, directOnly: false, bigints: false };
+    defineFunction(db.connection.local, { name: 'coin', argumentCount: 0, ...flags }, () => 1);
+    await db.exec('INSERT INTO t (v) VALUES (1), (2); INSERT INTO other VALUES (10)');
+    const update = 'UPDATE t SET v = t.v + other.v FROM other';
+    for (const call of ['random()', 'coin()']) {
+      const running = db.exec(`${update} WHERE id = 1 AND ${call} NOT NULL LIMIT 1`);
+      // The engine for page commits has the clause itself.
+      if (commitsPages) await running;
+      else await expect(running).rejects.toThrow(`${call} twice`);
+    }
+    await db.exec(`${update} WHERE abs(id) = 2 ORDER BY random() LIMIT 1`);
+    expect(await stored()).toEqual([commitsPages ? 21 : 1, 12]);
+  });
+
   describe('a transaction', () => {
     test('sends its writes as one commit, without those that it rolled back', async () => {
       await db.exec(`

@@ -80,6 +80,8 @@ export class LocalDatabase {
   readonly vfs: LocalVfs;
   /** The lower-case names of the functions and virtual table modules that the application has defined. */
   readonly applicationNames: Set<string> = new Set();
+  /** The scalar functions among them that were not declared as deterministic. */
+  readonly nondeterministicNames: Set<string> = new Set();
   /** Repeats each of the application's functions, modules and hooks on another connection. */
   readonly definitions: Map<string, (other: LocalDatabase) => void> = new Map();
   /** The driver's own authorizer. It runs after the application's. */

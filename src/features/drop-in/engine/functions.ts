@@ -109,6 +109,7 @@ class Registry {
     const key = `function ${argumentCount} ${name.toLowerCase()}`;
     local.definitions.set(key, (other) => registryOf(other).define(definition));
     local.applicationNames.add(name.toLowerCase());
+    if (definition.scalar && !deterministic) local.nondeterministicNames.add(name.toLowerCase());
   }
 
   #callback(
