@@ -11,6 +11,7 @@
  */
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { COUNTER, unknownCounter } from '../../../wasm/sqlite/counters.ts';
+import { hasD1Marker } from '../../sql/d1-marker.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -134,7 +135,8 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
   if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
   if (context.level >= Since.emulatedPragmas) {
-    const substitute = text.pragma === null ? null : context.applyPragma(text.pragma);
+    const substitute =
+      text.pragma === null ? null : context.applyPragma(text.pragma, hasD1Marker(text.sql));
     if (substitute !== null) {
       refuseMore(text.sql);
       return writer.privileged(() => writer.prepare(substitute)!);
@@ -629,14 +631,16 @@ export class CommandContext {
 
   /**
    * Applies a PRAGMA that SQLite does not see, and returns the SQL to run in its place. Returns null for any other. With
-   * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
+   * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`. In D1's
+   * dialect, the client knows only the rowid, so `changes()` stays unknown.
    */
-  applyPragma(pragma: Pragma): string | null {
+  applyPragma(pragma: Pragma, isD1: boolean = false): string | null {
     const setsCounters = this.level >= Since.counterPragma && pragma.name === 'quorlite_counters';
     const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
     if (counters === null) return this.keys.applyPragma(pragma);
     const [, changes, lastInsertRowid] = counters;
-    const known = this.writer.knownCounters | COUNTER.last_insert_rowid | COUNTER.changes;
+    const restored = COUNTER.last_insert_rowid | (isD1 ? 0 : COUNTER.changes);
+    const known = this.writer.knownCounters | restored;
     this.writer.setCounters(BigInt(lastInsertRowid!), Number(changes), undefined, known);
     return NO_OP_SQL;
   }

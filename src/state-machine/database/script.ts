@@ -1,5 +1,6 @@
 /** Runs a script. Each statement is compiled after the previous one has run. */
 import type { Statement } from '../../../wasm/engine.ts';
+import { hasD1Marker } from '../../sql/d1-marker.ts';
 import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
 import { badRequest } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -54,7 +55,7 @@ function* step(context: CommandContext, sql: string, from: number): Sliced<Scrip
 /** Runs the substitute for an emulated PRAGMA. Returns null for any other statement. */
 function runEmulated(context: CommandContext, sql: string, from: number): StatementResult | null {
   const pragma = pragmaAt(sql, from);
-  const answer = pragma === null ? null : context.applyPragma(pragma);
+  const answer = pragma === null ? null : context.applyPragma(pragma, hasD1Marker(sql, from));
   if (answer === null) return null;
   const { writer } = context;
   return context.run(

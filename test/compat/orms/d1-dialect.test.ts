@@ -248,6 +248,35 @@ test('a counter of an earlier call is never a silent 0', async () => {
   await expect(rowid.raw()).rejects.toThrow('NOT_SUPPORTED');
 });
 
+test.each(['last_insert_rowid', 'changes', 'total_changes'])(
+  '%s() of an earlier call is never a silent 0 in a trigger, view or default',
+  async (name) => {
+    const { db } =
+      await nodeWith(`CREATE TABLE t (a); CREATE TABLE filled (a, n DEFAULT (${name}()));
+      CREATE VIEW counter AS SELECT ${name}() AS n;
+      CREATE TRIGGER r BEFORE UPDATE ON t BEGIN INSERT INTO filled VALUES (0, ${name}()); END`);
+    const DB = d1(db, D1);
+    const refusal = `${name}() would return a value from an earlier call`;
+    for (const sql of [
+      'SELECT ?, n FROM counter',
+      'UPDATE t SET a = ?',
+      'INSERT INTO filled (a) VALUES (?)',
+    ]) {
+      await DB.prepare('REPLACE INTO t (rowid) VALUES (1)').run();
+      await expect(DB.prepare(sql).bind(1).run()).rejects.toThrow(refusal);
+      // This call gets the rowid of the earlier one, but no other counter.
+      const carrying = sql.replace('?', 'last_insert_rowid()');
+      for (const run of [() => DB.prepare(carrying).run(), () => DB.exec(carrying)]) {
+        await DB.prepare('REPLACE INTO t (rowid) VALUES (1)').run();
+        if (name === 'last_insert_rowid') await run();
+        else await expect(run()).rejects.toThrow(refusal);
+      }
+    }
+    const stored = await db.queryColumn('SELECT n FROM filled');
+    expect(stored).toEqual(name === 'last_insert_rowid' ? [1, 1, 1, 1] : []);
+  },
+);
+
 test('sessions share the last rowid with their database', async () => {
   const DB = d1((await nodeWith('CREATE TABLE t (a)')).db, D1);
   await DB.prepare('INSERT INTO t VALUES (1)').run();

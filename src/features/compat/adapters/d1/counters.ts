@@ -1,7 +1,8 @@
 /**
- * Carries `last_insert_rowid()` from one call to the next. D1 has one connection, which keeps it. Here it starts at 0 in each
- * call, like `changes()` and `total_changes()`, so a call that depends on a value which is not known must fail.
+ * Carries `last_insert_rowid()` from one call to the next. D1 has one connection, which keeps it. Here no connection outlasts
+ * a call, so a call that depends on an unknown value of it, `changes()` or `total_changes()` must fail.
  */
+import { withD1Marker } from '../../../../sql/d1-marker.ts';
 import { Tokens, tokensOf } from '../../../../sql/tokenizer.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import type { ArrayResult } from '../connection.ts';
@@ -34,7 +35,8 @@ export class Counters {
       hasWritten ||= WRITES.test(verb);
     }
     if (!readsRowid || this.#rowid === null) return null;
-    return `PRAGMA quorlite_counters = '0,${this.#rowid}';`;
+    // With the marker, a trigger, view or default cannot read the 0 as `changes()`.
+    return withD1Marker(`PRAGMA quorlite_counters = '0,${this.#rowid}';`);
   }
 
   /** Runs a call and notes its last rowid. A script returns only the number of its statements. */
