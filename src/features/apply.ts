@@ -3,6 +3,7 @@
 import type { Features } from '../state-machine/features.ts';
 import type { AnyModule } from '../state-machine/modules/contract.ts';
 import { isImport, Op } from '../wire/operation.ts';
+import { eraseExportedUploads } from './devices/apply/erase-uploads.ts';
 import {
   ACTION_OPERATION,
   missingForSharing,
@@ -27,4 +28,5 @@ export const FEATURES: Features = {
   privateModules: [importAllowance as AnyModule],
   extraPages: (database) => allowanceOf(database).allowed,
   missingInEngine: missingForSharing,
+  eraseResults: eraseExportedUploads,
 };

@@ -542,7 +542,7 @@ export class DatabaseView extends WholeMachine implements StateMachine {
   openExport(): DatabaseExport {
     const { store, reads, pageCount } = this.#state;
     const binding = this.settings()['numberBinding'] ?? 0;
-    return exportDatabase(store, this.#core.index, reads.pool, this.engine, binding, pageCount);
+    return exportDatabase(store, this.#core.index, reads.pool, this, binding, pageCount);
   }
 
   stats(): { readonly [name: string]: number } {

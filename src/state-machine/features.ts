@@ -39,6 +39,8 @@ export interface Features {
   extraPages(database: DatabaseState): number;
   /** The name of a feature that a database with these tables, views and indexes uses, and that the writer's engine lacks. */
   missingInEngine(writer: Writer, objects: readonly string[]): string | undefined;
+  /** Erases the results of writes that features store in tables, from an export's disposable copy of the pages. */
+  eraseResults(writer: Writer): Sliced<void>;
 }
 
 export interface FlaggedOperation extends FeatureOperation {

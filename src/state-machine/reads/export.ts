@@ -6,6 +6,7 @@ import type { PageStore, Pin } from '../../../wasm/page-store.ts';
 import { VECTOR_INDEXES } from '../../sql/vector-index.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { isCrash } from '../database/errors.ts';
+import type { Features } from '../features.ts';
 import type { ReaderPool } from './pool.ts';
 import { lost, readError } from './read-errors.ts';
 
@@ -30,6 +31,7 @@ export interface DatabaseExport {
   pin: Pin;
   readers: Pick<ReaderPool, 'take' | 'instant' | 'crashed'>;
   engine: Engine;
+  features: Features;
   /** Converts a reader's error to a public one. */
   explain(error: unknown): unknown;
 }
@@ -39,7 +41,7 @@ export function exportDatabase(
   store: PageStore,
   index: LogIndex,
   readers: ReaderPool,
-  engine: Engine,
+  { engine, features }: Pick<DatabaseExport, 'engine' | 'features'>,
   numberBinding: number,
   pageCount: number = store.pageCount,
 ): DatabaseExport {
@@ -55,6 +57,7 @@ export function exportDatabase(
     pin,
     readers,
     engine,
+    features,
     explain: (error) => (isCrash(error) ? lost(error) : readError(error)),
     hasVectorIndex,
     numberBinding,

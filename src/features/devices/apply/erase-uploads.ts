@@ -2,14 +2,16 @@
  * Erases the returned rows and error messages in `quorlite_uploads`. Its rows stay, so no write is applied twice: a device that
  * asks again gets `RESULT_NOT_KEPT` for an applied write, and the original code for a rejected one.
  *
- * A compaction erases all of them. The periodic cleaning adds the time to a row when it first sees it, and erases the row's
- * data `keyMs` later. Uploads therefore store no time, and rows from earlier feature levels need no migration.
+ * A compaction erases all of them, and so does an export in its copy. The periodic cleaning adds the time to a row when it first
+ * sees it, and erases the row's data `keyMs` later. Uploads therefore store no time, and rows from earlier feature levels need
+ * no migration.
  */
 
+import type { Writer } from '../../../../wasm/engine.ts';
 import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { damagedTable } from '../../../state-machine/database/errors.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
-import type { Sliced } from '../../../state-machine/time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../../../state-machine/time-slicing.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import type { CleaningResult } from '../../../wire/cleaning.ts';
 import { encode } from '../../../wire/layout.ts';
@@ -32,7 +34,17 @@ const NEXT_ROW = `SELECT rejection, results, epoch, user, sequence FROM ${UPLOAD
   WHERE (epoch, user, sequence) > (?, ?, ?) ORDER BY epoch, user, sequence LIMIT 1`;
 const SET_RESULTS = `UPDATE ${UPLOADS_TABLE} SET results = ? WHERE epoch = ? AND user = ? AND sequence = ?`;
 
-export function* eraseUploads({ writer, slicer, level }: CommandContext): Sliced<void> {
+/** The fields of `CommandContext` that `eraseUploads` uses. */
+interface Eraser extends Pick<CommandContext, 'writer' | 'level'> {
+  readonly slicer: Pick<TimeSlicer, 'due'>;
+}
+
+/** Any cluster may import the file, so it gets the form of erased messages that every feature level knows. */
+export function eraseExportedUploads(writer: Writer): Sliced<void> {
+  return eraseUploads({ writer, slicer: { due: () => true }, level: Since.erasure });
+}
+
+export function* eraseUploads({ writer, slicer, level }: Eraser): Sliced<void> {
   const sql = new Trusted(writer);
   if (sql.run(HAS_UPLOADS).length === 0) return;
   for (let after: Key = ['', '', 0]; ; ) {

@@ -6,7 +6,7 @@ import type { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../../sql/names.ts';
 import { rowidName } from '../../../sql/rowid-name.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
-import type { Sliced } from '../../../state-machine/time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../../../state-machine/time-slicing.ts';
 import { JOURNAL, type Sweep } from '../../../wire/import-steps.ts';
 import * as Since from '../../../wire/since.ts';
 import { readJournal } from './journal.ts';
@@ -19,14 +19,20 @@ const PAGES_MAX = 1000;
 const STATEMENT_BYTES = 32 * 1024 * 1024;
 const LEFT = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${JOURNAL}*' ORDER BY name DESC`;
 
+/** The fields of `CommandContext` that `sweep` uses. An export also sweeps, on a copy of its pages. */
+interface Sweeper extends Pick<CommandContext, 'writer' | 'level'> {
+  readonly settings: Pick<CommandContext['settings'], 'valueBytes'>;
+  readonly slicer: Pick<TimeSlicer, 'due'>;
+}
+
 /**
  * Returns the table that it stopped at, or nothing when it has finished. The journal is dropped
  * last.
  */
 export function* sweep(
-  context: CommandContext,
+  context: Sweeper,
   sql: Trusted,
-  { id }: Sweep,
+  { id }: Pick<Sweep, 'id'>,
 ): Sliced<[string, number][]> {
   if (readJournal(sql)?.id !== id) return [];
   sql.run(`UPDATE ${JOURNAL} SET state = 'discarded' WHERE state = 'loading'`);

@@ -1,6 +1,7 @@
 /**
  * Full-text indexes, R-Trees and `sqlite_stat4` keep parts of deleted rows until a cleaning (decision 0063). An export runs
  * those steps on a disposable copy of its pages, so it needs no write, and also works on an observer.
+ * It also removes the tables of an unfinished import from that copy, and the stored results of offline writes.
  */
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../../wasm/engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../../../../wasm/limits.ts';
@@ -12,8 +13,16 @@ import { moduleOf, SPECIAL_TABLES, stepKindOf } from '../../../node/space/retain
 import { isCrash } from '../../../state-machine/database/errors.ts';
 import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
 import { cleanTable } from '../../../state-machine/steps/erasure/cleaning.ts';
+import { runToCompletion, type Sliced } from '../../../state-machine/time-slicing.ts';
 import { amendError, asQuorliteError } from '../../../util/error.ts';
 import type { CleaningStep } from '../../../wire/cleaning.ts';
+import { LEVEL_FLOOR } from '../../../wire/feature-level.ts';
+import { JOURNAL } from '../../../wire/import-steps.ts';
+import { HAS_UPLOADS, UPLOADS_TABLE } from '../../../wire/upload.ts';
+import { readJournal } from '../apply/journal.ts';
+import { sweep } from '../apply/sweep.ts';
+
+export type ExportStep = CleaningStep | { readonly kind: 'import'; readonly table: string };
 
 /** The database was written under limits that may be higher than the default. */
 export const LIMITS: typeof DEFAULT_ENGINE_LIMITS = {
@@ -30,16 +39,21 @@ export const NOTHING_YET: Uint8Array = new Uint8Array(0);
  * The first step for each such table. It must run in the tick in which `pages` were pinned. There is none if the schema is
  * unreadable: the pages must remain exportable.
  */
-export function cleaningSteps({ readers, engine }: DatabaseExport): CleaningStep[] {
+export function cleaningSteps({ readers, engine }: DatabaseExport): ExportStep[] {
   const lacks = (kind: string): boolean =>
     (kind === 'fts5' || kind === 'rtree') && !engine.capabilities[kind];
   try {
     const reader = readers.instant();
     reader.setDeadline(Infinity);
-    return new Inspector(reader).rows(SPECIAL_TABLES).flatMap(([name, sql]) => {
+    const inspector = new Inspector(reader);
+    const steps = inspector.rows(SPECIAL_TABLES).flatMap(([name, sql]): ExportStep | [] => {
+      if (name === JOURNAL) return { kind: 'import', table: name };
       const kind = name === 'sqlite_stat4' ? 'samples' : stepKindOf(moduleOf(String(sql)));
       return kind === undefined || lacks(kind) ? [] : { kind, table: String(name) };
     });
+    if (inspector.rows(HAS_UPLOADS).length > 0)
+      steps.push({ kind: 'uploads', table: UPLOADS_TABLE });
+    return steps;
   } catch (error) {
     if (isCrash(error)) readers.crashed();
     else if (!(error instanceof SqlError)) throw error;
@@ -47,14 +61,36 @@ export function cleaningSteps({ readers, engine }: DatabaseExport): CleaningStep
   }
 }
 
+function* cleanInSteps(writer: Writer, step: CleaningStep): Sliced<void> {
+  const cleaner = { writer, mayDefer: false, schema: 0 };
+  let { after } = cleanTable(cleaner, step);
+  while (after !== undefined) {
+    yield;
+    ({ after } = cleanTable(cleaner, { ...step, after }));
+  }
+}
+
+/** Drops the staged tables, the replaced ones and the journal. */
+function* dropImport(writer: Writer): Sliced<void> {
+  const sql = new Trusted(writer);
+  const journal = readJournal(sql)!;
+  const sweeper = {
+    writer,
+    level: LEVEL_FLOOR,
+    settings: LIMITS,
+    slicer: { due: () => false },
+  };
+  while (runToCompletion(sweep(sweeper, sql, journal)).length > 0) yield;
+}
+
 /** Only the changed pages take space. The caller closes it. */
 export class CleanedCopy {
   readonly #pages: DatabaseExport;
-  readonly #steps: readonly CleaningStep[];
+  readonly #steps: readonly ExportStep[];
   readonly #store: ScratchPages;
   #writer: Writer | undefined;
 
-  constructor(pages: DatabaseExport, steps: readonly CleaningStep[]) {
+  constructor(pages: DatabaseExport, steps: readonly ExportStep[]) {
     const { pin } = pages;
     this.#pages = pages;
     this.#steps = steps;
@@ -80,16 +116,17 @@ export class CleanedCopy {
     }
   }
 
-  *#clean(step: CleaningStep): Generator<Uint8Array> {
+  /** Each slice of the work is one transaction. */
+  *#clean(step: ExportStep): Generator<Uint8Array> {
     try {
-      const cleaner = { writer: this.#openWriter(), mayDefer: false, schema: 0 };
-      let after: CleaningStep['after'];
-      do {
-        cleaner.writer.exec('BEGIN');
-        ({ after } = cleanTable(cleaner, { ...step, after }));
-        cleaner.writer.exec('COMMIT');
+      const writer = this.#openWriter();
+      const work = this.#workOf(writer, step);
+      for (let isDone = false; !isDone; ) {
+        writer.exec('BEGIN');
+        isDone = work.next().done === true;
+        writer.exec('COMMIT');
         yield NOTHING_YET;
-      } while (after !== undefined);
+      }
     } catch (thrown) {
       const error = asQuorliteError(this.#pages.explain(thrown), 'not-applied');
       if (error.retryable) throw error;
@@ -98,6 +135,12 @@ export class CleanedCopy {
         hint: 'rebuild or drop that table, or export only the other tables',
       });
     }
+  }
+
+  #workOf(writer: Writer, step: ExportStep): Sliced<void> {
+    if (step.kind === 'import') return dropImport(writer);
+    if (step.kind === 'uploads') return this.#pages.features.eraseResults(writer);
+    return cleanInSteps(writer, step);
   }
 
   get pageCount(): number {

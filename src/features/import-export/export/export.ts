@@ -4,10 +4,9 @@ import type { Callback, NodeService } from '../../../node/contract.ts';
 import { type ExportRequest, openFreshExport } from '../../../node/reads/fresh-export.ts';
 import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
 import { asQuorliteError } from '../../../util/error.ts';
-import type { CleaningStep } from '../../../wire/cleaning.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import type { ExportForm } from '../../../wire/export-format.ts';
-import { CleanedCopy, cleaningSteps } from './cleaned-copy.ts';
+import { CleanedCopy, cleaningSteps, type ExportStep } from './cleaned-copy.ts';
 import { readSchema, withPlaceholders } from './schema.ts';
 import { Snapshot } from './snapshot.ts';
 import { fileChunks } from './sqlite-file/tables.ts';
@@ -81,7 +80,7 @@ class Conversion implements Export {
   #rest: Uint8Array = new Uint8Array(0);
 
   /** Must run in the tick in which `pages` were pinned, to read the same state. */
-  constructor(pages: DatabaseExport, form: ExportForm, steps: readonly CleaningStep[]) {
+  constructor(pages: DatabaseExport, form: ExportForm, steps: readonly ExportStep[]) {
     this.index = pages.index;
     this.schedule = pages.schedule;
     this.#pages = pages;
@@ -93,12 +92,12 @@ class Conversion implements Export {
     }
   }
 
-  #ofPages(steps: readonly CleaningStep[]): Generator<Uint8Array> {
+  #ofPages(steps: readonly ExportStep[]): Generator<Uint8Array> {
     this.#copy = new CleanedCopy(this.#pages, steps);
     return this.#copy.cleanedFor(copyChunks(this.#copy, this.#pages.numberBinding));
   }
 
-  #ofTables(form: ExportForm, allSteps: readonly CleaningStep[]): Generator<Uint8Array> {
+  #ofTables(form: ExportForm, allSteps: readonly ExportStep[]): Generator<Uint8Array> {
     const { engine, numberBinding, readers, pin } = this.#pages;
     const snapshot = new Snapshot(readers.take());
     this.#snapshot = snapshot;

@@ -1,9 +1,10 @@
 /** Every export can be imported again, also if its database is empty or has Quorlite's own tables. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
 import { startNode } from '../../../../src/exports/index.ts';
 import { nodeWith, scratch, type TestNode } from '../../../support/exports.ts';
-import { bigDump, breakOff } from '../../../support/imports.ts';
+import { bigDump, breakOff, bytes } from '../../../support/imports.ts';
 
 const SCHEMA = `CREATE TABLE notes (id INTEGER PRIMARY KEY AUTOINCREMENT, text TEXT UNIQUE);
   CREATE TABLE unused (a)`;
@@ -34,6 +35,41 @@ async function withInternalTables(): Promise<TestNode> {
   await breakOff(node.db, bigDump(6000, 400), 0.3);
   return node;
 }
+
+test('a whole file has no unfinished import and no results of offline writes', async () => {
+  const { db, url } = await nodeWith(SCHEMA);
+  const device = await startNode({
+    observe: [url],
+    offline: true,
+    storage: 'memory',
+    log: 'silent',
+  });
+  const write = "INSERT INTO notes VALUES (1, 'offline') RETURNING 'returned-' || 'secret'";
+  await (await device.client.execute(write)).confirmed;
+  await device.shutdown();
+  const rows = Array.from({ length: 6000 }, (_, i) => `(${i}, '${'staged-secret'.repeat(30)}')`);
+  const inserts = rows.map((row) => `INSERT INTO big VALUES ${row};`).join('\n');
+  const dump = bytes(`CREATE TABLE big (id UNIQUE, text);\n${inserts}`);
+  await breakOff(db, dump, 0.7);
+  await db.execute('ANALYZE');
+  const progress = 'SELECT epoch, user, sequence, earlier FROM quorlite_uploads';
+  const results =
+    "SELECT count(*) FROM quorlite_uploads WHERE instr(results, CAST('returned-secret' AS BLOB))";
+  expect(await db.queryValue(results)).toBe(1);
+  expect(await db.queryValue('SELECT count(*) FROM quorlite_import_big')).toBeGreaterThan(1000);
+
+  const file = await buffer(db.export());
+  const secrets = ['staged-secret', 'returned-secret', 'quorlite_import'];
+  expect(secrets.filter((text) => file.includes(text))).toEqual([]);
+
+  // The copy still knows which writes were applied, and the source has lost nothing.
+  const copy = db.database((await db.databases.create('copy')).name);
+  await copy.import(file, { pages: true });
+  expect(await copy.query(progress)).toEqual(await db.query(progress));
+  expect(await copy.queryValue('PRAGMA integrity_check')).toBe('ok');
+  expect(await db.queryValue(results)).toBe(1);
+  expect((await db.import(dump)).resumedRows).toBeGreaterThan(1000);
+});
 
 describe.for([
   { kind: 'with internal tables', open: withInternalTables, tables: ['notes', 'unused'] },
