@@ -97,9 +97,10 @@ describe.skipIf(!INSTALLED)(
 
     test('a reader is offered no write actions, even after a reload, and is signed out once revoked', async () => {
       await enter('reader', { rights: ['read'] }, 'log');
-      await shows('CREATE TABLE prices');
+      await shows('Your token has no access to this view');
       await page.reload();
-      await shows('CREATE TABLE prices');
+      await shows('Your token has no access to this view');
+      await texts('.nav-link').not.toContain('Log');
       await texts('.nav-link').not.toContain('Tokens');
       await visit('Cluster', 'serves this page', 'Add', 'Remove', 'Make');
       await visit('Tables', 'rows 1 to 5 of 5', 'Add', 'New table');

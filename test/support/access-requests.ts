@@ -66,9 +66,10 @@ export const HTTP: readonly Row[] = [
   ),
   ...rows(
     'read+',
-    `GET /v1/export, GET /v1/log, GET /v1/counters, GET /v1/cache, GET /v1/locks, GET /v1/topics,
-    GET /v1/log/search, GET /v1/groups, GET /db/backup, GET /dump`,
+    `GET /v1/export, GET /v1/counters, GET /v1/cache, GET /v1/locks, GET /v1/topics,
+    GET /v1/groups, GET /db/backup, GET /dump`,
   ),
+  ...rows('observe', 'GET /v1/log, GET /v1/log/search'),
   ...rows(
     'write',
     `DELETE /v1/counters/NAME, DELETE /v1/cache/NAME/k, DELETE /v1/cache/NAME,

@@ -182,7 +182,7 @@ export const logRoutes: readonly AnyRoute[] = [
     method: 'GET',
     path: '/v1/log',
     summary: 'List log entries of this node, by default the most recent ones',
-    access: 'read',
+    access: 'observe',
     query: {
       from: 'Index of the first log entry to return',
       limit: `Maximum number of entries, up to ${MAX_ENTRIES}. Default: ${DEFAULT_ENTRIES}`,
@@ -195,7 +195,7 @@ export const logRoutes: readonly AnyRoute[] = [
     method: 'GET',
     path: '/v1/log/search',
     summary: 'Search the committed writes in the log of this node, from the newest backwards',
-    access: 'read',
+    access: 'observe',
     query: { ...SEARCH_FIELDS, values: 'If true, include parameter values' },
     response: searchSchema,
     handle: searchLog,

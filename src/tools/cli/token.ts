@@ -37,7 +37,7 @@ const GRANT_FLAGS: FlagSpecs = {
   write: { type: 'boolean', help: 'Allow all writes, including schema changes' },
   observe: {
     type: 'boolean',
-    help: 'Allow an observer (read replica) to replicate the whole database',
+    help: 'Allow reading the log, and replicating the whole database to an observer',
   },
   pages: {
     type: 'boolean',

@@ -86,7 +86,7 @@ export function isOffered(view: View): boolean {
     case 'locks':
       return prefixesOf(view).length > 0;
     case 'log':
-      return !isRestricted(grant()) && !isBounded;
+      return may('observe');
     case 'export':
       return hasTables && !isBounded;
     case 'import':

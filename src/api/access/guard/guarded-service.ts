@@ -11,7 +11,7 @@ import { selectAllOf } from '../../../state-machine/database/sql-text.ts';
 import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
 import { enforceReadScope } from '../../../state-machine/scope/enforce.ts';
 import { QuorliteError } from '../../../util/error.ts';
-import { coversDatabase } from '../../../wire/access/grant.ts';
+import { coversDatabase, type Right } from '../../../wire/access/grant.ts';
 import {
   type DatabaseId,
   invalidDatabaseName,
@@ -75,14 +75,14 @@ function guardedService(guard: Guard): EveryCall {
   const { service } = guard.context;
   const { databases } = guard;
   /** For calls that expose all data, regardless of scope. With null, `run` itself hides other databases. */
-  function unrestricted<T>(op: string, database: DatabaseId | null, run: () => T): T {
+  function unrestricted<T>(right: Right, op: string, database: DatabaseId | null, run: () => T): T {
     function checked(): T {
       if (database !== null) databases.check(database);
       if (guard.isNarrowed || guard.isBounded) throw forbiddenWhenRestricted(`the ${op}`);
       guard.share?.count('reads');
       return run();
     }
-    return guard.runChecked('read', 'all', { op }, checked, database ?? undefined);
+    return guard.runChecked(right, 'all', { op }, checked, database ?? undefined);
   }
   return {
     databaseId: service.databaseId,
@@ -110,15 +110,17 @@ function guardedService(guard: Guard): EveryCall {
         }
         return guard.runChecked('observe', 'admin', { op: 'observe' }, open, database);
       }),
+    // The log has values that were deleted or overwritten.
     log:
       service.log &&
-      ((request) => unrestricted('log', null, () => databases.visibleLog(service.log!(request)))),
+      ((request) =>
+        unrestricted('observe', 'log', null, () => databases.visibleLog(service.log!(request)))),
     databaseHash: (database) =>
-      unrestricted('hash of the database', database ?? MAIN_ID, () =>
+      unrestricted('read', 'hash of the database', database ?? MAIN_ID, () =>
         service.databaseHash(database),
       ),
     onApplied: (listener, tables, database) =>
-      unrestricted('news of tables', database ?? MAIN_ID, () =>
+      unrestricted('read', 'news of tables', database ?? MAIN_ID, () =>
         service.onApplied(listener, tables, database),
       ),
     tablesRead(sql, database, known) {

@@ -58,8 +58,8 @@ export const logCommand: Definition = {
     ...DATABASE_FLAG,
   },
   details: `Searches the log of the node at URL, and continues in the cluster's backups, which reach further back.
-Searching the backups needs the admin right, and --key if they are encrypted. With --from or --config, searches only the
-backups and needs no cluster.
+Searching the log needs the observe right. Searching the backups needs the admin right, and --key if they are encrypted.
+With --from or --config, searches only the backups and needs no cluster.
 
 It searches one database. For a deleted one, pass --from or --cluster, and an --until or --max-index at which it existed.
 

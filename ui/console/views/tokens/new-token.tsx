@@ -23,7 +23,8 @@ const RIGHTS: Readonly<Record<string, string>> = {
   read: 'Read-only access.',
   edit: 'Read access, and inserting, updating and deleting rows. No schema changes.',
   write: 'Read and write access. Includes schema changes unless the token is restricted to names.',
-  observe: 'Read access, and replication of the whole database to an observer (read replica).',
+  observe:
+    'Read access, the log, and replication of the whole database to an observer (read replica).',
   'observe, edit':
     'Replication of the whole database to an observer (read replica), and changes to its rows. No schema changes.',
   'observe, write':
