@@ -32,7 +32,7 @@ async function importBody(call: Call): Promise<Response> {
 export async function importFrom(
   { api, request, query, caller }: Call,
   stop: AbortController,
-  listeners?: ImportOptions,
+  moreOptions?: ImportOptions,
 ): Promise<ImportResult> {
   const { body } = request;
   if (body === null) throw badRequest('the request body must contain the file to import');
@@ -50,7 +50,7 @@ export async function importFrom(
     const upload = body.pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), {
       signal: stop.signal,
     });
-    return await clientOf(api).import(upload, { ...options, ...listeners, signal: stop.signal });
+    return await clientOf(api).import(upload, { ...options, ...moreOptions, signal: stop.signal });
   } finally {
     stopListening();
     unwatch();

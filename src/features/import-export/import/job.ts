@@ -13,6 +13,7 @@ import {
   type Begin,
   KEEPS_COUNTERS,
   objectKey,
+  REPLACES_ALL,
   rowsKey,
   STAGED,
 } from '../../../wire/import-steps.ts';
@@ -28,6 +29,7 @@ import { probe } from './load/probe-schema.ts';
 import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
 import type { OpenInput } from './open-source.ts';
+import { refuseLeftovers } from './plan/leftovers.ts';
 import { Plan } from './plan/plan.ts';
 import { checkReplacedRows } from './plan/replaced-rows.ts';
 import {
@@ -70,6 +72,7 @@ export class Job {
     let survey = await surveyOf(parts, live);
     if (survey.looksBackTo !== null) survey = await surveyOf(parts, live, survey.looksBackTo);
     const plan = new Plan(survey, live, options, reading.replacedRows);
+    if (REPLACES_ALL in options && reading.format === 'sqlite') refuseLeftovers(plan);
     if (plan.replacedRows !== null)
       await checkReplacedRows(cluster, live, plan.replacedRows, reading);
     // Most of the pages in use may be those of the earlier attempt.

@@ -324,6 +324,30 @@ describe('a backup', () => {
       expect(await cells('SELECT n FROM kept')).toEqual(['one']);
     },
   );
+
+  test('is refused as a SQLite file while the database has tables or views that it lacks', async () => {
+    await run(
+      'CREATE TABLE saved(n, v F32_BLOB(2))',
+      'CREATE INDEX near ON saved(libsql_vector_idx(v))',
+      'CREATE VIRTUAL TABLE saved_words USING fts5(text)',
+      'INSERT INTO saved(n) VALUES(1)',
+    );
+    const bytes = await (await ask(`${url}/db/backup`)).arrayBuffer();
+    await run(
+      'UPDATE saved SET n = 2',
+      'CREATE VIRTUAL TABLE newer USING fts5(text)',
+      'CREATE VIEW newest AS SELECT 1',
+    );
+    for (const path of ['/db/load', '/boot']) {
+      expect(await text(path, bytes)).toMatch(
+        /^409 the database has table newer, view newest, which the file lacks.*drop them first/,
+      );
+    }
+    expect(await cells('SELECT n FROM saved')).toEqual([2]);
+    await run('DROP TABLE newer', 'DROP VIEW newest');
+    expect(await text('/boot', bytes)).toBe('{"results":[]}');
+    expect(await cells('SELECT n FROM saved')).toEqual([1]);
+  });
 });
 
 describe('callers', () => {

@@ -6,6 +6,7 @@
 import type { Call } from '../../../../api/context.ts';
 import type { ApiResponse } from '../../../../api/http-types.ts';
 import { badRequest } from '../../../../util/error.ts';
+import { REPLACES_ALL } from '../../../../wire/import-steps.ts';
 import { importFrom } from '../../../import-export/api/import-routes.ts';
 import { textOf } from './body.ts';
 import { callNativeRoute } from './native-routes.ts';
@@ -42,7 +43,7 @@ export async function backup(call: Call, options: Options): Promise<ApiResponse>
 
 /**
  * `POST /db/load` and `/boot`. rqlite disables foreign keys by default, so dangling references are
- * allowed.
+ * allowed. In rqlite, a SQLite file replaces the whole database, so it must leave no old table here.
  */
 export async function load(call: Call, options: Options): Promise<ApiResponse> {
   let { request } = call;
@@ -57,6 +58,8 @@ export async function load(call: Call, options: Options): Promise<ApiResponse> {
     });
   }
   const query = new URLSearchParams({ existing: 'replace', allowDangling: '', name: 'the body' });
-  await importFrom({ ...call, request, query }, new AbortController());
+  await importFrom({ ...call, request, query }, new AbortController(), {
+    ...{ [REPLACES_ALL]: true },
+  });
   return rqliteResponse(call, options, '{"results":[]}');
 }
