@@ -598,6 +598,11 @@ export class Observer implements FeedersEvents, ApplierDeps {
       done(null);
       return;
     }
+    // That checkpoint may have failed, and no other can begin until the snapshot has ended.
+    if (this.#resync.incoming !== null) {
+      this.platform.timers.after(BUSY_POLL_MS, () => this.storeThrough(index, done));
+      return;
+    }
     // A running checkpoint may have begun before `index`.
     if (!this.store.running) this.checkpoint(done);
     else this.store.whenIdle(() => this.platform.timers.soon(() => this.storeThrough(index, done)));

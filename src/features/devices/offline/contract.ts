@@ -51,7 +51,7 @@ export interface SyncStatus {
   readonly uploadProgress: number | null;
   /** Whether the device is connected over a link with less than 2 Mbit/s, or a round trip of 300 ms or more. */
   readonly slowLink: boolean;
-  /** The reason why the device is offline, why its pending writes are stuck, or why its last upload or checkpoint failed. Null when there is none. */
+  /** The reason why the device is offline, why its pending writes are stuck, or why its last upload failed. Null when there is none. */
   readonly lastError: QuorliteError | null;
   /** Present on a device with `shared: true`. */
   readonly shared?: SharedDataStatus | undefined;

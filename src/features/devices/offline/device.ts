@@ -121,8 +121,6 @@ export class Device implements ObserverFollower {
   #isOnline = false;
   /** Reports a restore that needed no hold, until the next upload. */
   #restoreNotice: QuorliteError | null = null;
-  /** Why the rows under the newest write are in no checkpoint. */
-  #storeError: QuorliteError | null = null;
   /** Since when pending writes have waited for the next outcome, in monotonic time. Null while none do. */
   #waitingSince: number | null = null;
   /** The overlay or the hold is outdated for another reason than a new entry. */
@@ -205,7 +203,6 @@ export class Device implements ObserverFollower {
 
   get lastError(): QuorliteError | null {
     if (this.failure !== null) return this.failure;
-    if (this.#storeError !== null && this.outbox.pending.size > 0) return this.#storeError;
     if (!this.#isOnline) return this.#connectionError ?? this.#stuckError();
     return this.#uploader.lastError ?? this.#stuckError() ?? this.#restoreNotice;
   }
@@ -394,7 +391,7 @@ export class Device implements ObserverFollower {
 
   /**
    * Like `flush`, but also stores the replica under the overlay. After a crash, pending writes run on the checkpoint,
-   * and need the rows that they were made on. A failed checkpoint loses no write, so only the status reports it.
+   * and need the rows that they were made on. A storage failure of the checkpoint therefore stops the node too.
    */
   flushWithBase(done: Done): void {
     if (!this.#options.isDurable) {
@@ -409,8 +406,9 @@ export class Device implements ObserverFollower {
     };
     this.flush(finish);
     this.#observer.store(this.index, (error) => {
-      this.#storeError = error;
-      finish(null);
+      if (error?.code === 'STORAGE_FAILED') this.#observer.fail(error);
+      // The checkpoint of a concurrent write may have stopped the node.
+      finish(this.failure?.code === 'STORAGE_FAILED' ? this.failure : null);
     });
   }
 

@@ -59,6 +59,26 @@ describe('after a reload', () => {
     expect(await client.query('SELECT id, done FROM todos')).toEqual([{ id: 'a', done: 1 }]);
   });
 
+  test('no write has returned whose rows a full disk kept out of the checkpoint', async () => {
+    const { server, device, db } = await withDevice(ANY_SIZE);
+    await db.execute(ADD, ['kept', '']);
+    await server.execute(ADD, ['a', '']);
+    await device.synced();
+    await device.disconnect();
+    const { disk } = device.process;
+    disk.plan = ({ kind, file }) =>
+      kind === 'write' && !file.startsWith('outbox') ? { type: 'error', kind: 'full' } : null;
+    const tabs = [db, (await device.openClients()).client];
+    const errors = tabs.map((tab) => errorOf(tab.execute('UPDATE todos SET done = 1')));
+    for (const error of await Promise.all(errors))
+      expect(error).toMatchObject({ code: 'STORAGE_FAILED', outcome: 'unknown' });
+    const { client } = await device.reload(() => (disk.plan = () => null));
+    expect(await client.queryColumn(IDS)).toContain('kept');
+    device.reconnect();
+    await device.synced();
+    expect(await client.queryColumn('SELECT done FROM todos')).toEqual([1, 1]);
+  });
+
   test('the result of a write is known although a later upload followed it', async () => {
     const { server, device, db, pass } = await withDevice(ANY_SIZE);
     await (await db.execute(ADD, ['a', ''])).confirmed;

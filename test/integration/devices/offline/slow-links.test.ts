@@ -207,6 +207,27 @@ describe('a device with data', () => {
     );
   });
 
+  test('fails a write during a snapshot, if a full disk has kept its rows out of the checkpoint', async () => {
+    const { server, pass, start } = await setUp(100);
+    const { device, db, reaches } = await start(POOR);
+    await db.ready();
+    await server.execute(ADD, ['a', '']);
+    await device.synced();
+    device.process.disk.plan = ({ kind, file }) =>
+      kind === 'write' && !file.startsWith('outbox') ? { type: 'error', kind: 'full' } : null;
+    await device.disconnect();
+    for (let round = 0; round < 3; round++) {
+      await server.execute('UPDATE pages SET n = n + 1');
+      await server.snapshot();
+      await pass(60_000);
+    }
+    device.reconnect();
+    await reaches(0.3);
+    expect(await errorOf(db.execute('UPDATE todos SET done = 1'))).toMatchObject({
+      outcome: 'unknown',
+    });
+  });
+
   test('keeps the progress of a large entry across a cut and newer entries', async () => {
     const { server, start } = await setUp(1);
     const { device, db, statuses, cut, reaches } = await start(POOR);
