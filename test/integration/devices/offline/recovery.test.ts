@@ -67,7 +67,7 @@ describe('after a reload', () => {
     await device.disconnect();
     const { disk } = device.process;
     disk.plan = ({ kind, file }) =>
-      kind === 'write' && !file.startsWith('outbox') ? { type: 'error', kind: 'full' } : null;
+      kind === 'write' && !file.startsWith('outbox') ? { type: 'error', kind: 'no-space' } : null;
     const tabs = [db, (await device.openClients()).client];
     const errors = tabs.map((tab) => errorOf(tab.execute('UPDATE todos SET done = 1')));
     for (const error of await Promise.all(errors))

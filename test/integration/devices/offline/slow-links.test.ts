@@ -214,7 +214,7 @@ describe('a device with data', () => {
     await server.execute(ADD, ['a', '']);
     await device.synced();
     device.process.disk.plan = ({ kind, file }) =>
-      kind === 'write' && !file.startsWith('outbox') ? { type: 'error', kind: 'full' } : null;
+      kind === 'write' && !file.startsWith('outbox') ? { type: 'error', kind: 'no-space' } : null;
     await device.disconnect();
     for (let round = 0; round < 3; round++) {
       await server.execute('UPDATE pages SET n = n + 1');
