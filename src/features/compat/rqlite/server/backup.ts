@@ -57,9 +57,8 @@ export async function load(call: Call, options: Options): Promise<ApiResponse> {
       signal: request.signal,
     });
   }
-  const query = new URLSearchParams({ existing: 'replace', allowDangling: '', name: 'the body' });
-  await importFrom({ ...call, request, query }, new AbortController(), {
-    ...{ [REPLACES_ALL]: true },
-  });
+  const query = new URLSearchParams({ allowDangling: '', name: 'the body' });
+  const replacing = { existing: 'replace', [REPLACES_ALL]: true } as const;
+  await importFrom({ ...call, request, query }, new AbortController(), replacing);
   return rqliteResponse(call, options, '{"results":[]}');
 }
