@@ -668,7 +668,7 @@ function hideHistory(instruction: SqlValue[]): void {
 function timeZoneError(): QuorliteError {
   return new QuorliteError(
     'SQL_NOT_ALLOWED',
-    "'localtime' and 'utc' need this node's time zone, which writes and transactions cannot use; the statement was not applied",
+    "'localtime' and 'utc' need the client's time zone, which writes and transactions cannot use; the statement was not applied",
     {
       sqliteCode: 'SQLITE_AUTH',
       hint: "store UTC and convert it in a query, or pass an offset such as '+09:00'; also check column defaults, triggers and views",

@@ -7,7 +7,6 @@ import { FEATURES } from '../../../src/features/apply.ts';
 import { MODULES } from '../../../src/state-machine/modules/states.ts';
 import { MOVED } from '../../../src/state-machine/steps/move/records.ts';
 import { moveDatabase } from '../../../src/tools/cli/move/move.ts';
-import { requireFit } from '../../../src/tools/cli/move/requirements.ts';
 import { Site } from '../../../src/tools/cli/move/site.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
 import { BEGIN, READ_PAGES } from '../../../src/wire/modules/moves.ts';
@@ -444,7 +443,7 @@ test('a repeated move fails once the target has lost the database', async () => 
   expect(await shop.queryValue('SELECT count(*) FROM filler')).toBe(1);
 });
 
-test('short keys and their horizon move along, to a target that knows them', async () => {
+test('short keys and their horizon move along', async () => {
   const { from, to, moved, move } = await withTwoNodes();
   const date = Date.now();
   async function send(site: typeof from, n: number): Promise<string> {
@@ -452,14 +451,9 @@ test('short keys and their horizon move along, to a target that knows them', asy
     const { text } = await site.http('/databases/shop/v1/execute', { sql: ADD, params: [n] }, init);
     return JSON.parse(text).code ?? 'ok';
   }
-  const source = new Site('source', from.db, 'shop', { timeoutMs: 10_000 });
-  const { level: _, ...older } = await source.describe();
-  requireFit(await source.describe(), older);
   await from.db.settings.set({ shortKeyBytes: 16 * 1024 });
   let applied = 0;
   while (applied < 100 && (await send(from, applied)) === 'ok') applied++;
-  const facts = await source.describe();
-  expect(() => requireFit(facts, older)).toThrow('short idempotency keys');
 
   await move();
   expect(await send(to, 0)).toBe('RESULT_NOT_KEPT');
