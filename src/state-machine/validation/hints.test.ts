@@ -23,7 +23,7 @@ const ways: readonly (readonly [sql: string, hint: RegExp])[] = [
   [union, /VALUES/],
   [`SELECT count(*) FROM t WHERE ${condition}`, /\bIN \(/],
   [`DELETE FROM t WHERE ${condition}`, /\bIN \(/],
-  ['DELETE FROM t LIMIT 1 ORDER BY id', /Quorlite 0\.3/],
+  ['DELETE FROM t LIMIT 1 ORDER BY id', /order of clauses/],
   ['SELECT ?99999', /json_each/],
   [`SELECT ${repeated(2001, String, ', ')}`, /2000 columns/],
 ];
