@@ -75,6 +75,7 @@ test('a node stops if its data directory is deleted, emptied or replaced', async
   expect(stops.map(({ name }) => name).sort()).toEqual(['learner', 'observer', 'voter']);
   for (const { code, message } of stops) {
     expect(code).toBe('STORAGE_FAILED');
-    expect(message).toContain('was deleted, moved or replaced');
+    // A running checkpoint can miss its file before the periodic check notices the directory.
+    expect(message).toMatch(/was deleted, moved or replaced|checkpoint\S* does not exist/);
   }
 });
