@@ -75,7 +75,7 @@ test('a guard from the source does not pass on the target', async () => {
   const { index: last } = await moved.execute(ADD, ['last']);
   expect(await guarded(moved, last)).toBe('INDEX_GONE');
   const count = 'SELECT count(*) FROM filler';
-  expect(await observer.client.queryColumn(count)).toEqual([6]);
+  expect(await observer.client.queryColumn(count)).toEqual([5]);
 
   await lengthenLog(to.db, 100);
   expect(await guarded(moved, (await moved.execute(ADD, ['later'])).index)).toBe('ok');

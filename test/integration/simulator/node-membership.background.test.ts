@@ -379,9 +379,11 @@ test('a promotion during a replacement does not bring back the lost replica', ()
     process.restart();
     const { raft } = (service.inside as Node).replica;
     cluster.until(() => raft.membership.outgoing.length > 0, 30_000, 'no replacement');
-    const { voters } = raft.membership;
+    const { voters, outgoing } = raft.membership;
+    const replacement = voters.find((voter) => !outgoing.includes(voter))!;
     process.kill();
-    cluster.world.run(10);
+    const { peers } = service.inside as Node;
+    cluster.until(() => !peers.connected(replacement), 5000, 'the kill is not noticed');
     service.admin({ op: 'promote', id: 3 }, 5000, (error) => codes.push(error?.code));
     cluster.world.run(6000);
     expect(raft.membership).toMatchObject({ voters, outgoing: [], learners: [] });

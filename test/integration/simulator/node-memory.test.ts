@@ -71,6 +71,7 @@ describe('engine memory', () => {
 
   test('a small node reports settings that exceed its memory', () => {
     const cluster = founded(8, { engineBytes: { 2: 48 * MIB } });
+    cluster.converge();
     expect(cluster.opened(2).service.readiness().reasons).toEqual([]);
     const raised = { hardMemoryBytes: 256 * MIB };
     expect(cluster.write(1, { op: 'settings', patch: raised })).toMatchObject({ ok: true });

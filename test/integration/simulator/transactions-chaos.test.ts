@@ -215,6 +215,7 @@ test.each(seeds(1))(
       electionMs: 1000,
       restMs: 3000,
       limits: { transactionIdleMs: 1000 },
+      faults: FAULTS.map(({ name }) => name),
     };
     const swarm = swarmOf(seed, { swarm: fixed, workloads: [interactive] });
     const run = new Run(seed, {
