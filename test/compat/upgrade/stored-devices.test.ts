@@ -145,8 +145,8 @@ describe.each(releasesFrom(3))('a device of %s', (release) => {
       expect(await server.client.queryValue(stored)).toBeGreaterThan(0);
       const { now } = Date;
       let skippedMs = 0;
-      const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + skippedMs);
-      onTestFinished(() => clock.mockRestore());
+      // `openPair` restores the clock. With a spy, a later `vi.restoreAllMocks()` would bring the shifted one back.
+      Date.now = () => now() + skippedMs;
       // The date alone expires nothing, but a sole voter counts its downtime.
       for (let round = 1; (await server.client.queryValue(stored)) !== 0; round++) {
         expect(round).toBeLessThan(10);
