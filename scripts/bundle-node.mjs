@@ -319,7 +319,13 @@ async function writeModules(folder) {
 function contentOf(file) {
   if (file.type === 'asset') return lineMap(file.source);
   // A package may assign to the variable of a class.
-  return isPackageChunk(file) ? file.code : withConstants(file.code);
+  return isPackageChunk(file) ? withAsciiComments(file.code) : withConstants(file.code);
+}
+
+/** `asciiOnly` leaves licence comments alone, and those name their authors. */
+function withAsciiComments(code) {
+  const escaped = (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return code.replace(/\P{ASCII}/gu, escaped);
 }
 
 /** `folder` must be a direct child of `dist`. */

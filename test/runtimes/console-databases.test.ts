@@ -113,7 +113,7 @@ describe.skipIf(!INSTALLED)(
       test('a tenant lands in its database, and can leave a deleted one', async () => {
         const db = served.client;
         const { token } = await db.tokens.create('tenant', {
-          rights: ['write'],
+          rights: ['write', 'observe'],
           databases: ['tenant-218', 'tenant-219'],
         });
         await served.caughtUp();
