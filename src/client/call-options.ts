@@ -100,7 +100,7 @@ export function driverQuery(
   const { sql, params } = statementText(text, given);
   const { consistency, minIndex } = freshness(options);
   const cache = options?.cache;
-  return { sql, params: copyParams(params), consistency, minIndex, tables: false, cache };
+  return { sql, params: copyParams(params), consistency, minIndex, cache };
 }
 
 /** For parameters that are bound or encoded after a wait, when the caller may have changed them. Invalid ones stay invalid. */

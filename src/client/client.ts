@@ -29,7 +29,6 @@ import { Dates } from './dates.ts';
 import { type CallLimits, DRIVER, type Driver } from './driver.ts';
 import { importer } from './importer.ts';
 import { ClientTransactions } from './interactive/begin.ts';
-import type { BeginOptions } from './interactive/contract.ts';
 import { createLiveQueries } from './live/client.ts';
 import { CachedReads } from './live/query-cache.ts';
 import { createModuleCalls } from './module-calls.ts';
@@ -42,7 +41,6 @@ import { createTokens } from './modules/tokens.ts';
 import { createTopics } from './modules/topics/client.ts';
 import { createWebhooks } from './modules/webhooks.ts';
 import { NestedSet } from './nested-set.ts';
-import { createTransactions } from './optimistic-transaction.ts';
 import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';
 import { createSequences } from './sequences.ts';
@@ -134,7 +132,6 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
       { driver, dates, integers, callLimits },
       root?.transactions(),
     ));
-  const buffered = createTransactions(driver, txn, integers, callLimits);
   const client: Client & { readonly [DRIVER]: Driver } = {
     [DRIVER]: driver,
     execute,
@@ -149,10 +146,7 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     },
     txn,
     begin: async (options) => transactions().begin(options),
-    transaction: (async (body: never, options?: BeginOptions) =>
-      options?.mode === undefined
-        ? buffered(body, options)
-        : transactions().run(body, options)) as Client['transaction'],
+    transaction: async (body, options) => transactions().run(body, options),
     batch,
     migrate: (migrations, options) =>
       withInvalidated(migrate(migrations, options), client, callOptionsIn(options)),

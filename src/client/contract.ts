@@ -50,7 +50,6 @@ import type {
   ReadOptions,
   Row,
   Sql,
-  WriteOptions,
 } from './statements.ts';
 
 export type * from './statements.ts';
@@ -126,37 +125,17 @@ export interface BatchResult<T = Row> {
 }
 
 /**
- * The argument of the callback of {@link Client.transaction}. Reads run immediately; writes are
- * buffered until the commit. Reading a table that an earlier buffered write changes fails with
- * `BAD_REQUEST`, because the read could not see the change.
- */
-export interface Transaction {
-  /** Returns all rows of a query. */
-  query<T = Row>(sql: Query<T>, params?: Params): Promise<T[]>;
-  /** Returns the only row. Rejects with `NO_ROWS` or `TOO_MANY_ROWS`. */
-  queryOne<T = Row>(sql: Query<T>, params?: Params): Promise<T>;
-  /** Returns the only row, or `undefined` if there is none. Rejects with `TOO_MANY_ROWS`. */
-  queryOptional<T = Row>(sql: Query<T>, params?: Params): Promise<T | undefined>;
-  /** Buffers a write, which runs at the commit. Its result is not available. */
-  execute(sql: string | Sql, params?: Params): void;
-}
-
-/**
  * A connection to a Quorlite cluster. `connect()` and `node.client` return the same interface.
  *
  * Calls reject with {@link QuorliteError}. For a failed write, its `outcome` reports whether the
  * write was applied. The client retries writes across failovers, and the cluster applies each write
  * at most once. A call that is given an option which it does not support fails with `BAD_REQUEST`.
  *
- * Four methods run several statements in one transaction:
+ * There are three ways to run several statements in one transaction:
  *
- * - `txn`: a list of statements with parameters. Use it whenever the statements are known in
- *   advance.
- * - `batch`: a SQL script without parameters, such as a schema.
- * - `begin`: an interactive transaction. Use it when your code needs the result of a write before
- *   it continues, or needs savepoints. It blocks other writers while it holds the write lock.
- * - `transaction`: an optimistic read-then-write callback. Use it when reads decide what to write
- *   and the callback can safely run again. It takes no lock, and cannot read its own writes.
+ * - A list: `txn`, or `batch` for a SQL script. Use it whenever the statements are known in advance.
+ * - A callback: `transaction`. Use it when results decide what to write, and your code can safely run again.
+ * - The write lock: `begin`. Use it when your code must run only once. Other writers wait for it.
  *
  * @example
  * await db.execute('INSERT INTO users (name) VALUES (?)', ['ada']);
@@ -316,13 +295,12 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
     options?: TxnOptions,
   ): Promise<ExecuteResult[]>;
   /**
-   * Begins an interactive transaction, as `BEGIN` does in SQLite. Each statement returns its result
-   * immediately and sees the transaction's earlier writes. Use it when your code needs the result
-   * of a write before it continues, or needs savepoints; otherwise prefer `txn`.
+   * Takes the database's write lock and begins an interactive transaction, as `BEGIN IMMEDIATE` does in SQLite. Each
+   * statement returns its result immediately and sees the transaction's earlier writes. Use it when your code must run
+   * only once; otherwise prefer `txn` or `transaction`. If you only read, pass `mode: 'readonly'`, which takes no lock.
    *
-   * Other SQL writes wait while the transaction holds the database's write lock, so keep it short,
-   * and write through `tx`, not through `db`. By default it is rolled back after 5 s idle or 30 s
-   * in total.
+   * Other SQL writes wait while the transaction holds the lock, so keep it short, and write through `tx`, not
+   * through `db`. By default it is rolled back after 5 s idle or 30 s in total.
    *
    * @example
    * await using tx = await db.begin();
@@ -335,7 +313,7 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
    * Runs `body` in an interactive transaction, commits it and returns the result of `body`. If `body` throws, the
    * transaction is rolled back.
    *
-   * With `mode: 'concurrent'`, transactions run side by side and stay strictly serializable. If a result that `body` saw
+   * Unless you pass a `mode`, transactions run side by side and stay strictly serializable. If a result that `body` saw
    * has changed by the commit, `body` runs again, so it must have no other side effects. The third attempt takes the
    * write lock and cannot conflict. A transaction that is lost in a failover also runs again.
    *
@@ -345,30 +323,11 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
    *   if (stock < 1) throw new Error('sold out');
    *   await tx.execute('UPDATE items SET stock = stock - 1 WHERE id = ?', [7]);
    *   return tx.queryValue('INSERT INTO orders (item) VALUES (?) RETURNING id', [7]);
-   * }, { mode: 'concurrent' });
-   */
-  transaction<T>(
-    body: (tx: InteractiveTransaction) => Promise<T>,
-    options: BeginOptions & { readonly mode: NonNullable<BeginOptions['mode']> },
-  ): Promise<T>;
-  /**
-   * Without a `mode`, runs `body` as a buffered, optimistic transaction and returns its result. Use it when reads decide what
-   * to write and you do not want to block other writers.
-   *
-   * Writes are buffered and applied atomically when `body` returns. They return no result, and
-   * `body` cannot read them; use `begin` for that. If a table that `body` read has changed by the
-   * commit, `body` runs again, so it must have no other side effects. After 10 attempts, or when
-   * `timeoutMs` leaves no time for another, the call rejects with `CONFLICT`.
-   *
-   * @example
-   * await db.transaction(async (tx) => {
-   *   const { credits } = await tx.queryOne<User>('SELECT * FROM users WHERE id = ?', [7]);
-   *   if (credits >= 3) tx.execute('UPDATE users SET credits = ? WHERE id = ?', [credits - 3, 7]);
    * });
    */
   transaction<T>(
-    body: (tx: Transaction) => Promise<T>,
-    options?: WriteOptions & DecodeOptions,
+    body: (tx: InteractiveTransaction) => Promise<T>,
+    options?: BeginOptions,
   ): Promise<T>;
   /** Runs a SQL script, and returns its rows as arrays. */
   batch(sql: string, options: AsArrays<BatchOptions>): Promise<BatchResult<SqlValue[]>>;

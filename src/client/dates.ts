@@ -90,5 +90,4 @@ export const ANY_READ: DriverQuery = {
   params: undefined,
   consistency: 'linearizable',
   minIndex: undefined,
-  tables: false,
 };

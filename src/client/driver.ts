@@ -46,8 +46,6 @@ export interface DriverQuery extends Freshness {
   /** Whether `sql` names a module operation. */
   readonly call?: boolean | undefined;
   readonly params: Params | undefined;
-  /** Whether the result must list the tables that the statement reads. */
-  readonly tables: boolean;
   /** See `ModuleOperation`. */
   readonly listens?: true | undefined;
   /** The timeout of this long poll is the caller's own, so no transfer extends it. */
@@ -65,8 +63,6 @@ export interface DriverResult {
   readonly rows: readonly (readonly SqlValue[])[];
   readonly index: number;
   readonly lagMs: number | null;
-  /** Present if the query requested them. */
-  readonly tables?: readonly string[] | undefined;
 }
 
 /** A streaming read. `close` cancels it. */

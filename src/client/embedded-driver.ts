@@ -184,14 +184,10 @@ export function createEmbeddedDriver(
       const mayRunNow =
         mayReadNow && !limits.signal && !query.call && query.consistency === 'linearizable';
       const request = toQueryRequest(query, limits, mayRunNow);
-      if (query.tables || (limits.target && !(query.call && query.sql === LIST.name))) {
+      if (limits.target && !(query.call && query.sql === LIST.name)) {
         run<DriverResult>(limits, 'not-applied', done, (finish) =>
           resolved(limits, finish, (database, timeoutMs) =>
-            service.query({ ...request, database, timeoutMs }, (error, result) => {
-              if (result && query.tables)
-                withTables(serviceOf(database), query.sql, result, finish);
-              else finish(error, result);
-            }),
+            service.query({ ...request, database, timeoutMs }, finish),
           ),
         );
       } else if (limits.signal === undefined && !closed) {
@@ -259,35 +255,18 @@ export function createEmbeddedDriver(
   };
 }
 
-function withTables(
-  service: NodeService,
-  sql: string,
-  result: DriverResult,
-  done: Callback<DriverResult>,
-): void {
-  let tables: readonly string[];
-  try {
-    tables = service.tablesRead(sql, undefined, result.tables);
-  } catch (error) {
-    done(asQuorliteError(error, 'not-applied'), null);
-    return;
-  }
-  done(null, { ...result, tables });
-}
-
 function toQueryRequest(
   query: DriverQuery,
   { timeoutMs, waitForLongWrites }: CallLimits,
   mayRunNow?: boolean,
 ): QueryRequest {
-  const { sql, call, params, consistency, minIndex, tables, isUnlimited } = query;
+  const { sql, call, params, consistency, minIndex, isUnlimited } = query;
   return {
     sql,
     call,
     params,
     consistency,
     minIndex,
-    tables,
     isUnlimited,
     mayRunNow,
     timeoutMs,

@@ -105,7 +105,7 @@ export function createModuleCalls(
         const { consistency, minIndex } = freshness(options);
         const { operation, params } = call;
         const { name: sql, listens } = operation;
-        const query = { sql, call: true, listens, params, consistency, minIndex, tables: false };
+        const query = { sql, call: true, listens, params, consistency, minIndex };
         driver.query(query, callLimits(options), (error, result) => {
           if (result === null) reject(error);
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));

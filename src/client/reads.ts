@@ -24,9 +24,8 @@ type Reads = Pick<
 
 /** Returns a `Driver.query` that converts Date parameters, and uses the query cache for reads that ask for it. */
 export function routeQueries(transport: Driver, dates: Dates, cache: CachedReads): Driver['query'] {
-  /** Reads of an optimistic transaction request their tables, and bypass the cache. */
   function isCached(query: DriverQuery): boolean {
-    return !query.tables && Boolean(query.cache ?? cache.options.byDefault);
+    return Boolean(query.cache ?? cache.options.byDefault);
   }
   const send: Driver['query'] = (query, limits, done) => {
     if (isCached(query)) cache.query(transport, query, limits, done);

@@ -24,7 +24,6 @@ export type {
   RunOptions,
   RunResult,
   Sql,
-  Transaction,
   TxnOptions,
   TypedSql,
   WriteOptions,

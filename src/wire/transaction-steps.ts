@@ -16,6 +16,8 @@ import { type Params, writeParams } from './value.ts';
 export const MODES = ['deferred', 'immediate', 'readonly', 'concurrent'] as const;
 /** The locking mode of an interactive transaction. */
 export type TransactionMode = (typeof MODES)[number];
+/** The mode of a begin for which neither the caller nor its token names one. */
+export type DefaultMode = 'deferred' | 'immediate';
 
 /** A begin is encoded as its mode, and a concurrent one as `deferred` with `FLAG_CONCURRENT`. Append only. */
 const ACTIONS = [
@@ -71,7 +73,10 @@ export const FLAG_SHORT_WAIT = 64;
 export const FLAG_PIPELINED = 8;
 /** Flag of a begin: the client sends all steps to the same node, which may run a read-only transaction itself. */
 export const FLAG_STICKY = 16;
-/** Flag of a deferred begin: the client stated no mode, so its token may choose one. */
+/**
+ * Flag of a deferred or immediate begin without `FLAG_LOCK_ONLY`: the client stated no mode, so its token may choose one.
+ * A node of release 0.7 ignores it in an immediate begin.
+ */
 const FLAG_NO_MODE = 32;
 /**
  * Flag of a commit: the application has read no `lastInsertRowid`, so they may change. If they may have, the commit returns
@@ -117,8 +122,9 @@ export interface Step {
 export function beginOf(
   mode: TransactionMode | undefined,
   flags: number,
+  defaultMode: DefaultMode = 'deferred',
 ): Pick<Step, 'action' | 'flags'> {
-  if (mode === undefined) return { action: 'deferred', flags: flags | FLAG_NO_MODE };
+  if (mode === undefined) return { action: defaultMode, flags: flags | FLAG_NO_MODE };
   if (mode !== 'concurrent') return { action: mode, flags };
   return { action: 'deferred', flags: flags | FLAG_CONCURRENT };
 }
@@ -225,20 +231,20 @@ export function keepAliveFor(pending: Uint8Array): Uint8Array | null {
 
 /**
  * Prefixes the transaction id with `owner`, so that other callers cannot reach the transaction.
- * Without `mayWrite`, a begin becomes read-only. One without a mode gets `defaultMode`. Throws `BAD_REQUEST`.
+ * Without `mayWrite`, a begin becomes read-only. One without a mode gets `tokenMode`. Throws `BAD_REQUEST`.
  */
 export function ownedStep(
   bytes: Uint8Array,
   owner: string,
   mayWrite: boolean,
   isBrief: boolean,
-  defaultMode?: TransactionMode,
+  tokenMode?: TransactionMode,
   subject?: string,
 ): Uint8Array {
   const step = decodeStep(bytes);
-  if (step.action === 'deferred' && step.flags & FLAG_NO_MODE)
-    Object.assign(step, beginOf(defaultMode, step.flags));
   const isBegin = step.action === 'deferred' || step.action === 'immediate';
+  const hasNoMode = isBegin && step.flags & FLAG_NO_MODE && !isLockOnly(step.action, step.flags);
+  if (hasNoMode && tokenMode) Object.assign(step, beginOf(tokenMode, step.flags & ~FLAG_NO_MODE));
   const out = new ByteWriter(bytes.length + 3 * owner.length + 256);
   writeStep(out, mayWrite && bytes[0] === COMMIT_CODE ? COMMIT_CODE : STEP_CODE, {
     ...step,

@@ -1,4 +1,4 @@
-/** `db.begin()`, `db.transaction()` with a mode, and the methods of an interactive transaction. */
+/** `db.begin()`, `db.transaction()`, and the methods of an interactive transaction. */
 
 import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { checkLock } from '../../wire/modules/locks/fencing.ts';
@@ -20,6 +20,11 @@ import { StatementWatch } from './statement-watch.ts';
 
 const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', 'lock', ...CALL_OPTIONS];
 const STATEMENT_OPTIONS: readonly string[] = ['format', 'integers', 'decode', ...CALL_OPTIONS];
+
+/** An internal option of `begin`, for SQL's `BEGIN`: the transaction is deferred unless the caller or its token names a mode. */
+export const SQL_BEGIN: unique symbol = Symbol.for('quorlite.sqlBegin');
+
+type InternalOptions = BeginOptions & Managed & { readonly [SQL_BEGIN]?: boolean | undefined };
 
 export interface ClientParts {
   readonly driver: Driver;
@@ -50,7 +55,7 @@ export class ClientTransactions {
     this.#prefix = [0, 1, 2].map(() => parts.driver.random().toString(36).slice(2, 8)).join('');
   }
 
-  async begin(options: BeginOptions & Managed = {}): Promise<InteractiveTransaction> {
+  async begin(options: InternalOptions = {}): Promise<InteractiveTransaction> {
     checkOptions('begin', options, BEGIN_OPTIONS);
     return new OpenTransaction(await this.#begin(options), this.#parts, options);
   }
@@ -58,12 +63,13 @@ export class ClientTransactions {
   /** Runs `body` in a transaction, and again if that conflicts or is lost before anything is applied. */
   async run<T>(
     body: (tx: InteractiveTransaction) => Promise<T>,
-    options: BeginOptions,
+    options: BeginOptions = {},
   ): Promise<T> {
     checkOptions('transaction', options, BEGIN_OPTIONS);
+    const { mode: first = 'concurrent' } = options;
     for (let attempt = 1, wasLost = false; ; attempt++) {
       const locks = attempt > ATTEMPTS.withoutLock;
-      const mode = attempt > 1 && options.mode === 'deferred' ? 'immediate' : options.mode;
+      const mode = attempt > 1 && first === 'deferred' ? 'immediate' : first;
       const handle = await this.#begin({ ...options, mode, [MANAGED]: { locks } });
       const tx = new OpenTransaction(handle, this.#parts, { ...options, [MANAGED]: { locks } });
       try {
@@ -84,7 +90,7 @@ export class ClientTransactions {
     }
   }
 
-  async #begin(options: BeginOptions & Managed): Promise<TransactionHandle> {
+  async #begin(options: InternalOptions): Promise<TransactionHandle> {
     const { mode, slow, signal, [MANAGED]: managed } = options;
     if (mode !== undefined && !MODES.includes(mode))
       throw badRequest("mode must be 'deferred', 'immediate', 'readonly' or 'concurrent'");
@@ -106,9 +112,11 @@ export class ClientTransactions {
       this.#open.delete(handle);
       stop?.();
     };
-    const begin = { mode, slow, lock, locks: managed?.locks };
+    const defaultMode = options[SQL_BEGIN] ? 'deferred' : 'immediate';
+    const begin = { mode, defaultMode, slow, lock, locks: managed?.locks } as const;
     // The caller of an immediate `begin` may rely on holding the lock when it returns.
-    const canWait = this.#pipelining.isSupported && (mode !== 'immediate' || managed);
+    const mayLock = (mode ?? defaultMode) === 'immediate';
+    const canWait = this.#pipelining.isSupported && (!mayLock || managed);
     if (canWait) handle.beginWithFirst(begin, limits);
     else await handle.begin(begin, limits);
     return handle;

@@ -15,15 +15,15 @@ import type {
 } from '../statements.ts';
 
 /**
- * Options of `begin`. `timeoutMs` and `decode` apply to each call of the transaction. Aborting
+ * Options of `begin` and `transaction`. `timeoutMs` and `decode` apply to each call of the transaction. Aborting
  * `signal` rolls the transaction back. `lock` is checked by a commit that writes.
  */
 export interface BeginOptions extends WriteOptions, DecodeOptions {
   /**
-   * `deferred` (default) reads a snapshot and takes the write lock at the first write, which fails
-   * with `CONFLICT` if the rows read have changed. `immediate` waits for the lock in `begin`.
-   * `readonly` never takes the lock. `concurrent` reads and writes its own snapshot without the lock, and its commit
-   * fails with `CONFLICT` if one of its results would now be different. A token's `begin` option changes the default.
+   * `immediate` waits for the write lock at the start. It is the default of `begin`, unless the token's `begin` option names
+   * another mode. `concurrent` is the default of `transaction`. It reads and writes its own snapshot without the lock, and
+   * its commit fails with `CONFLICT` if one of its results would now be different. `readonly` never takes the lock.
+   * `deferred` reads a snapshot and takes the lock at the first write, which fails with `CONFLICT` if the rows read have changed.
    */
   readonly mode?: TransactionMode | undefined;
 }
@@ -43,9 +43,9 @@ type RowOptions = Omit<StatementOptions, 'format'>;
 type Asked<T> = [sql: Query<T>, params?: Params | undefined, options?: RowOptions | undefined];
 
 /**
- * An open transaction, returned by {@link Client.begin}. Statements run in call order, return their
- * results immediately and see earlier writes. A statement that fails is undone and leaves the
- * transaction open, as in SQLite. The `index` of each result is 0, because nothing is in the log
+ * An open transaction of {@link Client.begin} or {@link Client.transaction}. Statements run in call order,
+ * return their results immediately and see earlier writes. A statement that fails is undone and leaves
+ * the transaction open, as in SQLite. The `index` of each result is 0, because nothing is in the log
  * before the commit.
  */
 export interface InteractiveTransaction {

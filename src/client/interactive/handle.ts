@@ -13,6 +13,7 @@ import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/ope
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {
   beginOf,
+  type DefaultMode,
   encodeStatement,
   FLAG_PIPELINED,
   FLAG_STICKY,
@@ -54,6 +55,8 @@ export interface Pipelining {
 export interface Begin {
   /** Undefined for the default mode of the caller's token. */
   readonly mode: TransactionMode | undefined;
+  /** Applies if the token has no mode either. Default: deferred. */
+  readonly defaultMode?: DefaultMode | undefined;
   readonly slow?: boolean | undefined;
   /** Makes a concurrent transaction take the write lock when it begins, so that it cannot conflict. */
   readonly locks?: boolean | undefined;
@@ -125,11 +128,11 @@ export class TransactionHandle {
     return this.#started;
   }
 
-  async begin({ mode, slow, locks, lock }: Begin, limits: CallLimits): Promise<void> {
+  async begin({ mode, defaultMode, slow, locks, lock }: Begin, limits: CallLimits): Promise<void> {
     this.#lock = lock;
     const given = (slow ? FLAG_SLOW : 0) | (this.isSticky ? FLAG_STICKY : 0);
     const isLocked = locks && mode === 'concurrent';
-    const { action, flags } = beginOf(isLocked ? 'immediate' : mode, given);
+    const { action, flags } = beginOf(isLocked ? 'immediate' : mode, given, defaultMode);
     if (isLocked) this.rowIds?.freeze();
     await this.#enqueue(false, async () => {
       const results = await this.#runStep(action, limits, flags);

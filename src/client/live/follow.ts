@@ -143,7 +143,7 @@ function poll(
   // The first result may wait for an observer's download. Later timeouts detect staleness.
   const waitForLongWrites = version === '' && limits.waitForLongWrites;
   return new Promise((resolve, reject) => {
-    const read = { sql: LIVE, call: true, params, consistency, minIndex, tables: false };
+    const read = { sql: LIVE, call: true, params, consistency, minIndex };
     driver.query(
       { ...read, listens: true, hasDeadline: version === '' && !waitForLongWrites },
       { signal, timeoutMs, waitForLongWrites },

@@ -153,10 +153,10 @@ export function createRemoteDriver(
 }
 
 export function queryHeader(query: DriverQuery, stream: boolean): ReadBody['query'] {
-  const { call, consistency, minIndex = 0, tables, isUnlimited } = query;
+  const { call, consistency, minIndex = 0, isUnlimited } = query;
   return {
     stream,
-    tables,
+    tables: false,
     call,
     isUnlimited,
     consistency,

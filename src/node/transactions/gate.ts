@@ -46,7 +46,7 @@ import {
   type Request,
   restoredLock,
 } from './holder.ts';
-import type { Host } from './host.ts';
+import { type Host, isLoneObject } from './host.ts';
 import { forgetLock, lockRecords } from './lock-records.ts';
 import { Reports } from './reports.ts';
 import { outcomeOf, snapshotTooOld } from './transitions.ts';
@@ -315,7 +315,8 @@ export class TransactionGate implements WriteGate {
     const random = new Uint8Array(RANDOM_BYTES);
     platform.entropy.fill(random);
     const times = { arrivedAt: this.#usedAt, maxIdleMs: limits.transactionIdleMs };
-    this.#add(newHolder(request, { machine, database, claim, ...times }, random), 'begin');
+    const admission = { machine, database, claim, ...times, slow: isLoneObject(this.#host) };
+    this.#add(newHolder(request, admission, random), 'begin');
   }
 
   /** Unless the transaction is known to have failed here, only the log can show whether an earlier attempt committed. */

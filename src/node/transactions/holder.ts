@@ -58,7 +58,10 @@ export interface ActiveDatabase {
 }
 
 /** What the gate gives a new holder. */
-type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | 'maxIdleMs'>;
+type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | 'maxIdleMs'> & {
+  /** Whether its statements get the larger budget even without `FLAG_SLOW`. */
+  readonly slow?: boolean;
+};
 type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'user' | 'steps'>;
 type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget' | 'fence'>;
 
@@ -204,7 +207,7 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
   const terms: Terms = {
     mode: isConcurrent ? 'concurrent' : (action as Steps.TransactionMode),
     seed: random.slice(0, SEED_BYTES),
-    budget: { slow: has(FLAG_SLOW), isBrief: has(Steps.FLAG_BRIEF), maxSteps: limit },
+    budget: { slow: given.slow || has(FLAG_SLOW), isBrief: has(Steps.FLAG_BRIEF), maxSteps: limit },
     fence: begin.step.lock,
   };
   return new Transaction(identity, terms);

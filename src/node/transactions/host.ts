@@ -11,6 +11,11 @@ import type { Proposals } from '../writes/proposals.ts';
 
 type Writing = 'answer' | 'route' | 'enqueue' | 'proposeAlone' | 'tick' | 'queues';
 
+/** A Durable Object without peers blocks no heartbeats, and its CPU limit bounds each write. It needs no `slow` mark. */
+export function isLoneObject({ options, replica }: Host): boolean {
+  return Boolean(options.cpuMs) && replica.raft.membership.members.length === 1;
+}
+
 export interface Host {
   readonly options: OpenMachineOptions & Pick<PartOptions, 'cpuMs' | 'storage' | 'trials'>;
   readonly replica: {

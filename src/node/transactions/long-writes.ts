@@ -40,7 +40,7 @@ import { lowestCpuMs } from '../members/cpu-limit.ts';
 import { statementOf } from '../reports/statement-text.ts';
 import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
 import { commandBytes, type LongWrite, type PendingWrite } from '../writes/pending-write.ts';
-import type { Host } from './host.ts';
+import { type Host, isLoneObject } from './host.ts';
 import type { WriteLock } from './write-lock.ts';
 
 /** A long write in a thread may take `slowSteps` for each this many pages of the database: 100 MB. */
@@ -370,11 +370,8 @@ export class LongWrites {
     );
   }
 
-  /** A Durable Object without peers blocks no heartbeats, and its CPU limit bounds the write. It needs no `slow` mark. */
   #isSlow(body: Uint8Array): boolean {
-    const { options, replica } = this.#host;
-    const isLoneObject = Boolean(options.cpuMs) && replica.raft.membership.members.length === 1;
-    return operationIsSlow(body) || (isLoneObject && !isUserWrite(body[0]));
+    return operationIsSlow(body) || (isLoneObject(this.#host) && !isUserWrite(body[0]));
   }
 
   #tried(job: Job, run: LongRun, end: TrialEnd, ms: number): void {

@@ -91,12 +91,10 @@ export class HotScope {
       },
       txn: ((...args: Parameters<Client['txn']>) =>
         this.#fenced(client.txn(...args))) as Client['txn'],
-      transaction: ((body: never, options?: CallOptions) =>
+      transaction: (body, options) =>
         this.hasEnded
           ? this.#fenced(client.transaction(body, options))
-          : this.#interruptible(
-              client.transaction(body, this.#abortable(options)),
-            )) as Client['transaction'],
+          : this.#interruptible(client.transaction(body, this.#abortable(options))),
       begin: async (options) =>
         this.hasEnded
           ? client.begin(options)

@@ -3,7 +3,7 @@
  * client that violates a guarantee.
  */
 import { describe, expect, test } from 'vitest';
-import type { Client, Transaction } from '../../../src/client/contract.ts';
+import type { Client } from '../../../src/client/contract.ts';
 import type { Cache } from '../../../src/client/modules/cache/client.ts';
 import type { WebhookTarget } from '../../../src/client/modules/webhooks.ts';
 import type { SimulatedDevice, Workload } from '../../../src/tools/simulator/contract.ts';
@@ -60,7 +60,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   eviction: ['sets', 'gets', 'full looks'],
   feed: ['writes', 'transactions', 'readings', 'heard', 'posts', 'failed'],
   concurrent: ['increments', 'shifts', 'bookings', 'plain', 'reruns'],
-  guards: ['commits', 'reruns', 'in steps', 'txns'],
+  guards: ['commits', 'conflicts', 'in steps', 'txns'],
   ids: ['ids', 'ids in steps', 'deletions'],
   interactive: [
     'deferred',
@@ -203,18 +203,6 @@ const withoutFirstKey = ofCaches(
   }),
 );
 
-function unguarded(db: Client): Partial<Client> {
-  return {
-    async transaction<T>(body: (tx: never) => Promise<T>) {
-      const writes: Statement[] = [{ sql: 'SELECT 1' }];
-      const execute: Transaction['execute'] = (sql) => void writes.push({ sql: String(sql) });
-      const value = await body({ ...db, execute } as never);
-      await db.txn(writes);
-      return value;
-    },
-  };
-}
-
 /** A transaction's methods, each of which commits at once. */
 function autocommit(db: Client): object {
   const first = async (sql: string, params?: number[]) =>
@@ -319,7 +307,7 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
     (db) => ({ changes: (options: object) => withoutFifth(db.changes(options)) }),
     /event|replay/,
   ],
-  ['guards', 'no guard', unguarded, /cycle/],
+  ['guards', 'no guard', withoutOptions, /cycle/],
   ['ids', 'a doubled write', (db) => ({ txn: twice(db.txn) }), /took effect twice/],
   ['interactive', 'a savepoint that undoes nothing', withoutRollbackTo, /list \d/],
   ['list-append', 'old answers', (db) => ({ queryRaw: remembered(db.queryRaw) }), /cycle/],

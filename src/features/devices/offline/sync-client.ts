@@ -54,7 +54,6 @@ const PROBE = {
   params: undefined,
   consistency: 'stale',
   minIndex: undefined,
-  tables: false,
 } as const;
 
 export interface SyncClientOptions {
@@ -180,7 +179,6 @@ export class SyncClient {
       params: [encode(request, argument)],
       consistency: 'stale',
       minIndex: undefined,
-      tables: false,
       listens: name === 'watch' || undefined,
     } as const;
     return new Promise((resolve, reject) => {

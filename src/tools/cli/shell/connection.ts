@@ -10,6 +10,7 @@ import type {
   ExecuteResult,
   WriteOptions,
 } from '../../../client/contract.ts';
+import { SQL_BEGIN } from '../../../client/interactive/begin.ts';
 import type { InteractiveTransaction } from '../../../client/interactive/contract.ts';
 import type { Consistency } from '../../../node/contract.ts';
 import { mayRead } from '../../../sql/may-read.ts';
@@ -102,7 +103,7 @@ export class ShellConnection extends SqliteConnection<ShellResult, Signal> {
 
   /** Even a transaction that fails to begin is attached, so that pasted input cannot take effect outside it. */
   protected async begin(mode: TransactionMode | undefined, signal: Signal): Promise<void> {
-    const options = { ...this.#limits, signal, mode, slow: this.#settings.slow };
+    const options = { ...this.#limits, signal, mode, slow: this.#settings.slow, [SQL_BEGIN]: true };
     const transaction = await this.#client.begin(options).catch((error: QuorliteError) => {
       const failure = transactionEnded('BEGIN failed');
       this.attach({

@@ -1,9 +1,8 @@
 /**
- * Optimistic transactions (`transaction`) that read lists one by one and then append, concurrently
- * with other writers. Oracle: strict serializability, which fails if a guard misses a changed
- * table.
+ * Clients that read lists one by one, and then append in a `txn` with a `guard`, concurrently with other writers. Oracle:
+ * strict serializability, which fails if a guard misses a changed table.
  */
-import type { Transaction } from '../../../client/contract.ts';
+import type { QuorliteError } from '../../../util/error.ts';
 import type { ListStep } from '../checkers/list-append.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
@@ -18,19 +17,29 @@ function create(context: WorkloadContext): WorkloadRun {
   function transact(actor: Actor): Promise<unknown> {
     const reads = lists.plan(actor.random, 0);
     const appends = lists.plan(actor.random, 0.5).filter((step) => 'value' in step);
-    let runs = 0;
-    async function body(tx: Transaction): Promise<ListStep[]> {
-      if (runs++ > 0) context.count('reruns');
+    const writes = ['SELECT 1', ...appends.map((step) => lists.sqlOf(step))];
+    const tables = reads.map(({ key }) => lists.table(key));
+    async function call(): Promise<ListStep[]> {
       const done: ListStep[] = [];
+      let index = Infinity;
       for (const step of reads) {
-        done.push(stepWith(step, (await tx.queryOne(lists.sqlOf(step)))['list']));
+        const result = await actor.db.queryRaw(lists.sqlOf(step));
+        index = Math.min(index, result.index);
+        done.push(stepWith(step, result.rows[0]![0]));
         // A long pause lets checkpoints and restarts happen between a read and its guard.
         await context.sleep(actor.random.chance(0.03) ? 2000 : actor.random.below(10));
       }
-      for (const step of appends) tx.execute(lists.sqlOf(step));
+      await actor.db.txn(
+        writes.map((sql) => ({ sql })),
+        { guard: { index, tables } },
+      );
       return [...done, ...appends];
     }
-    return lists.record(actor, 'commits', appends, () => actor.db.transaction(body), ['CONFLICT']);
+    function counted(error: QuorliteError): never {
+      if (error.code === 'CONFLICT') context.count('conflicts');
+      throw error;
+    }
+    return lists.record(actor, 'commits', appends, () => call().catch(counted), ['CONFLICT']);
   }
 
   function appendInSteps(actor: Actor): Promise<unknown> {

@@ -187,7 +187,7 @@ function create(context: WorkloadContext): WorkloadRun {
   async function interactive(actor: Actor): Promise<void> {
     const id = ledger.next();
     async function call(): Promise<unknown> {
-      const tx = await actor.db.begin({ slow: true }).catch(notApplied);
+      const tx = await actor.db.begin({ mode: 'deferred', slow: true }).catch(notApplied);
       try {
         const token = tokenOf(await tx.execute(insert(id, WEIGHT.long)).catch(notApplied));
         await tx.commit();

@@ -67,7 +67,7 @@ function driverOf(address: Address, options: RqliteOptions): Driver {
   async function read(
     ...[given, limits]: Parameters<Driver['stream']>
   ): ReturnType<Rqlite['query']> {
-    if (given.call || given.tables) refuse();
+    if (given.call) refuse();
     requireApis(['structuredClone']);
     const query: DriverQuery = { ...given, params: structuredClone(toSqlParams(given.params)) };
     return (await load()).query(query, limits);

@@ -134,7 +134,6 @@ function linearizableRead(
     params: undefined,
     consistency: 'linearizable',
     minIndex: undefined,
-    tables: false,
   } as const;
   return new Promise((resolve, reject) => {
     driver.query(query, limits, (error, result) => (error ? reject(error) : resolve(result!)));

@@ -14,7 +14,7 @@ export async function inTransaction<T>(
   db: Client,
   body: (tx: InteractiveTransaction) => Promise<T>,
 ): Promise<{ readonly value: T; readonly index: number }> {
-  const tx = await db.begin();
+  const tx = await db.begin({ mode: 'deferred' });
   try {
     const value = await body(tx);
     return { value, index: (await tx.commit()).index };
