@@ -28,6 +28,7 @@ const ACTIONS = [
   'script',
   'commit',
   'rollback',
+  'call',
 ] as const;
 
 /** Set in the byte of the action if `Step.subject` follows it. */
@@ -112,7 +113,7 @@ export interface Step {
   readonly subject?: string | undefined;
   /** In a begin: the distributed lock that the commit requires. */
   readonly lock?: HeldLock | undefined;
-  /** From `encodeStatement`. */
+  /** From `encodeStatement`. In a `call`, a module operation for the commit, from `writeStatement`. */
   readonly statement?: Uint8Array | undefined;
   /** In the commit of `FLAG_LOCK_ONLY`: the `connection` or `pages` operation that is logged instead of a transcript. */
   readonly operation?: Uint8Array | undefined;
@@ -200,8 +201,8 @@ export function decodeStep(bytes: Uint8Array): Step {
   const ticket = input.uint();
   const number = input.uint();
   const flags = input.u8();
-  const hasSql = action === 'statement' || action === 'script';
-  const statement = hasSql ? input.raw(input.remaining) : undefined;
+  const hasStatement = action === 'statement' || action === 'script' || action === 'call';
+  const statement = hasStatement ? input.raw(input.remaining) : undefined;
   const code = bytes[input.at];
   const isOfDriver = code === Op.connection || code === Op.pages;
   const isCarried = isOfDriver || (code === Op.execute && flags & FLAG_KEEP_LOCK);

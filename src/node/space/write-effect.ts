@@ -33,8 +33,10 @@ export function effectOnSize(operation: Uint8Array): SizeEffect {
 
 function effectOfOperation(bytes: Uint8Array): SizeEffect {
   if (isStep(bytes[0])) {
-    const { statement } = decodeStep(bytes);
-    return statement ? effectOfSql(new ByteReader(statement).text()) : 'none';
+    const { action, statement } = decodeStep(bytes);
+    if (!statement) return 'none';
+    const text = new ByteReader(statement).text();
+    return action === 'call' ? effectOfCall(text) : effectOfSql(text);
   }
   if (bytes[0] === Op.pages) {
     const { base, pageCount, summary } = readCommitPart(new ByteReader(bytes, 1));

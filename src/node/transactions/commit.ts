@@ -32,6 +32,6 @@ export function encodeCommit(commit: Commit, replica: Host['replica']): Uint8Arr
   const { transaction, isSlow, isOvertaken, takesAnyIds } = commit;
   if (isOvertaken) restamp(transaction, replica.proposals.wall());
   const flags = isOvertaken ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
-  const { seed, transcript, fence } = transaction;
-  return encodeTranscript(seed, transcript, isSlow, flags, fence);
+  const { seed, transcript, fence, calls } = transaction;
+  return encodeTranscript(seed, transcript, isSlow, flags, fence, calls);
 }

@@ -219,8 +219,7 @@ export class Executor {
 
   #leaveView(transaction: Transaction): void {
     const { database, snapshot, view } = transaction;
-    // The commit of a fenced transaction may well fail, so the next holder must not see its writes.
-    const mayKeep = transaction.holdsLock && transaction.fence === undefined;
+    const mayKeep = transaction.holdsLock && !transaction.mayBeRefused;
     const keep = mayKeep && database.lock.canPassOn(must(snapshot));
     const left = this.#viewsOf(transaction).leave(transaction, keep);
     const { isKept, isSlow } = left ?? { isKept: false, isSlow: view.isSlow };

@@ -340,7 +340,8 @@ export class TransactionGate implements WriteGate {
     }
     // Any SQL entry would discard the trial.
     else if (commit === null && database?.long.isActive) database.lock.hold(write);
-    else if (commit?.transaction.draft && database?.lock.blocksWrites) database.lock.hold(write);
+    else if (commit?.transaction.holdsLock === false && database?.lock.blocksWrites)
+      database.lock.hold(write);
     else this.#host.replica.proposals.enqueue(write);
   }
 

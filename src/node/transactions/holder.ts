@@ -1,6 +1,7 @@
 /** The holders of the write lock and of snapshots: interactive transactions, and the bare locks of drop-in drivers. */
 
 import type { StateMachine } from '../../state-machine/contract.ts';
+import type { CommitCall } from '../../state-machine/interactive/calls.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { Progress } from '../../state-machine/interactive/view-contract.ts';
 import type { LockRecord } from '../../state-machine/modules/write-locks.ts';
@@ -147,8 +148,10 @@ export class Transaction extends Common {
   readonly transcript: Recorded[] = [];
   /** The statements that set savepoints or PRAGMAs. */
   readonly settings: Recorded[] = [];
+  /** The module operations of its commit. `after` is the number of statements that preceded each. */
+  calls: (CommitCall & { readonly after: number })[] = [];
   readonly view: ViewNotes = { isSlow: false, isInThread: false, supply: noSupply() };
-  /** The size of `transcript`. */
+  /** The size of `transcript`, and of all `calls` that were added. */
   bytes: number = 0;
   /** Null unless it is concurrent, and while it holds or awaits the lock. */
   draft: Draft | null;
@@ -166,6 +169,11 @@ export class Transaction extends Common {
     this.budget = budget;
     this.fence = fence;
     this.draft = mode === 'concurrent' ? emptyDraft() : null;
+  }
+
+  /** Whether a lock or a module operation may fail its commit. The next holder must not start on its pages then. */
+  get mayBeRefused(): boolean {
+    return this.fence !== undefined || this.calls.some(({ mayFail }) => mayFail);
   }
 
   get admitsWrites(): boolean {

@@ -15,6 +15,7 @@
  */
 
 import type { NodeLimits } from '../../config/limits.ts';
+import { checkedCall } from '../../state-machine/interactive/calls.ts';
 import {
   type Answer,
   FLAG_SCRIPT,
@@ -23,9 +24,10 @@ import {
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
 import { idBytes } from '../../state-machine/sequences/id-ranges.ts';
 import { rowBytes } from '../../state-machine/sessions/result-sizes.ts';
+import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
 import { assert, must } from '../../util/assert.ts';
-import { badRequest, QuorliteError } from '../../util/error.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { encodeLockGrant, encodePipelining } from '../../wire/control-results.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
@@ -228,7 +230,10 @@ export class Transitions {
     if (step.action === 'commit') return this.#commit(holder, request);
     const isNewStatement = !isBegin && !steps.numbers.has(step.number);
     if (isNewStatement && state.name === 'idle') {
-      if (holder.kind === 'transaction') return this.#statement(holder, request);
+      if (holder.kind === 'transaction')
+        return step.action === 'call'
+          ? this.#call(holder, request)
+          : this.#statement(holder, request);
       const refusal = badRequest('a begin that takes only the write lock cannot run statements');
       return [{ type: 'respond', writes: [write], outcome: outcomeOf(holder, refusal) }];
     }
@@ -262,6 +267,23 @@ export class Transitions {
     if (!mustConfirmToken) return this.#run(holder, work);
     holder.state = { name: 'confirmingToken', work };
     return [{ type: 'confirmToken' }];
+  }
+
+  /** Adds a module operation to the commit. That needs neither a snapshot nor the lock. */
+  #call(transaction: Transaction, { write, step }: Request): Effect[] {
+    const { steps, machine, transcript } = transaction;
+    steps.start(step.number, [write]);
+    if (transaction.mode === 'readonly') return this.#idle(transaction, cannotWrite());
+    const settings = machine.settings() as ClusterSettings;
+    try {
+      const call = checkedCall(step.statement!, settings, machine.level);
+      transaction.calls.push({ ...call, after: transcript.length });
+    } catch (error) {
+      return this.#idle(transaction, asQuorliteError(error, 'not-applied'));
+    }
+    transaction.needsLog = true;
+    const refusal = this.#grow(transaction, step.statement!.length, settings);
+    return refusal ? this.#end(transaction, refusal) : this.#idle(transaction, []);
   }
 
   #run(transaction: Transaction, work = must(transaction.work)): Effect[] {
@@ -303,6 +325,9 @@ export class Transitions {
     }
     work.statement.digest = result.digest;
     work.statement.anyIdDigest = result.anyIdDigest;
+    const { rolledBackTo = Infinity } = result;
+    if (rolledBackTo !== Infinity)
+      transaction.calls = transaction.calls.filter(({ after }) => after <= rolledBackTo);
     // Reads of uncommitted transactions are valid only if the log confirms them.
     transaction.needsLog ||= result.hasWritten || snapshot.ahead > 0;
     const refusal = this.#record(transaction, work, result.isSetting);
@@ -315,9 +340,18 @@ export class Transitions {
     if (isSetting) transaction.settings.push(statement);
     else if (transaction.mode === 'readonly') return null;
     transaction.transcript.push(statement);
-    transaction.bytes += statement.bytes.length + NOTE_BYTES + idBytes(statement.ids);
+    const bytes = statement.bytes.length + NOTE_BYTES + idBytes(statement.ids);
+    return this.#grow(transaction, bytes, must(transaction.snapshot).settings);
+  }
+
+  /** Counts `bytes` towards its commit. Returns an error if that becomes too large. */
+  #grow(
+    transaction: Transaction,
+    bytes: number,
+    { entryBytes }: ClusterSettings,
+  ): QuorliteError | null {
+    transaction.bytes += bytes;
     transaction.claim.force(this.#transcripts, transaction.bytes);
-    const { entryBytes } = must(transaction.snapshot).settings;
     const textLength = transaction.scope.length + (transaction.fence?.key.length ?? 0);
     const commitBytes = transaction.bytes + HEADER_BYTES + 3 * textLength;
     if (commitBytes > entryBytes) return tooLong(entryBytes);
@@ -365,11 +399,13 @@ export class Transitions {
   /** The transaction ends after this effect, so that its commit precedes the writes that wait for the lock. */
   #propose(transaction: Transaction, isKept: boolean, isSlow: boolean): Effect[] {
     const { state, snapshot, holdsLock, admitsWrites } = transaction;
-    assert(state.name === 'committing' && snapshot, 'only a commit leaves its view');
+    assert(state.name === 'committing', 'only a commit leaves its view');
     const { request } = state;
-    snapshot.ahead++;
-    const isLong = this.#facts.hasLongWrites() && (isSlow || isLarge(snapshot));
-    const isOvertaken = hasBeenOvertaken(transaction, snapshot, isLong);
+    // Without a snapshot, it has only module operations.
+    if (snapshot) snapshot.ahead++;
+    const isLong =
+      snapshot !== null && this.#facts.hasLongWrites() && (isSlow || isLarge(snapshot));
+    const isOvertaken = snapshot !== null && hasBeenOvertaken(transaction, snapshot, isLong);
     const hasCompetitors = !holdsLock || admitsWrites;
     const hasUnreadIds = (request.step.flags & FLAG_UNREAD_IDS) !== 0;
     const takesAnyIds = hasCompetitors && hasUnreadIds;

@@ -40,9 +40,10 @@ export function* runTranscript(context: CommandContext, flags: number): Sliced<O
   host.entropy = new CommandEntropy();
   host.entropy.seed(seed);
   const finalIds: StatementResult[] = [];
-  const hasLock = (flags & FLAG_CALLS) !== 0 && context.level >= Since.fencedWrites;
+  const hasCalls = (flags & FLAG_CALLS) !== 0 && context.level >= Since.commitCalls;
+  const calls = hasCalls ? context.answers.filter((answer) => answer !== undefined).length : 0;
   try {
-    const run = (): Sliced<void> => replay(context, notes, seed, finalIds, hasLock);
+    const run = (): Sliced<void> => replay(context, notes, seed, finalIds, calls);
     yield* slicedSavepoint(context, 'txn', () => context.keys.during(run));
   } finally {
     context.sequences.source = null;
@@ -57,11 +58,11 @@ function* replay(
   notes: ByteReader,
   seed: Uint8Array,
   finalIds: StatementResult[],
-  hasLock: boolean,
+  calls: number,
 ): Sliced<void> {
   const { input, slicer } = context;
   const entryWall = context.host.wall;
-  const count = input.uint() - Number(hasLock);
+  const count = input.uint() - calls;
   const statements = new Statements(context, yield* planOf(context, notes, count));
   for (let position = 0; position < count; position++) {
     // A failing statement does not read all its parameters, so find its end first.
@@ -83,8 +84,9 @@ function* replay(
     input.at = end;
     if (slicer.due()) yield;
   }
-  // The lock has been checked with the module operations.
-  if (hasLock) input.at = endOfEncoded(input.bytes, input.at, context.end);
+  // The module operations have already run. They are undone if the replay fails.
+  for (let left = calls; left > 0; left--)
+    input.at = endOfEncoded(input.bytes, input.at, context.end);
   context.finish();
 }
 

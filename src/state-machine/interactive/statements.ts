@@ -31,6 +31,8 @@ const SELECT = /\s*select\b/iy;
 
 interface Savepoint {
   readonly name: string;
+  /** The position of the statement that created it. */
+  readonly position: number;
   /** Number of captured change items before the savepoint. */
   readonly noted: number;
   readonly undoHooks: (() => void) | undefined;
@@ -40,6 +42,9 @@ interface Savepoint {
 export class Statements {
   /** Counts savepoints and PRAGMAs, which affect later statements without writing. */
   settings = 0;
+  /** The position of the earliest savepoint to which the latest statement has rolled back, or `Infinity`. */
+  rolledBackTo: number = Infinity;
+  #position = 0;
   readonly #context: CommandContext;
   readonly #plan: DropPlan;
   /** In SQLite they are named by depth, so that user names cannot collide with internal ones. */
@@ -65,6 +70,8 @@ export class Statements {
   *run({ position, flags, wall }: StatementInputs): Sliced<Answer> {
     const context = this.#context;
     const { host, input, writer } = context;
+    this.#position = position;
+    this.rolledBackTo = Infinity;
     host.wall = wall;
     host.entropy.start(position);
     forgetHistory(writer, position);
@@ -210,15 +217,18 @@ export class Statements {
       if (savepoints.length === SAVEPOINTS_MAX)
         throw sqlError(`${SAVEPOINTS_MAX} savepoints are open: release some`);
       writer.exec(`SAVEPOINT depth${savepoints.length}`);
-      savepoints.push({ name, noted: capture?.count ?? 0, undoHooks: hooks?.save() });
+      const noted = capture?.count ?? 0;
+      savepoints.push({ name, position: this.#position, noted, undoHooks: hooks?.save() });
       return NOTHING;
     }
     const depth = savepoints.findLastIndex((savepoint) => savepoint.name === name);
     if (depth < 0) throw sqlError(`no such savepoint: ${control.name.slice(0, 200)}`);
     if (control.verb === 'release') writer.exec(`RELEASE depth${depth}`);
     else {
-      this.#rollBackTo(`depth${depth}`, savepoints[depth]!.noted);
-      savepoints[depth]!.undoHooks?.();
+      const { position, noted, undoHooks } = savepoints[depth]!;
+      this.#rollBackTo(`depth${depth}`, noted);
+      undoHooks?.();
+      this.rolledBackTo = Math.min(this.rolledBackTo, position);
     }
     savepoints.length = control.verb === 'release' ? depth : depth + 1;
     return NOTHING;

@@ -7,7 +7,8 @@
  *     and with `FLAG_IDS` its ids (`../sequences/id-ranges.ts`)
  *     (empty if the transaction was lost)
  *
- * With `FLAG_CALLS`, one more statement follows, which checks a distributed lock and has no note.
+ * With `FLAG_CALLS`, module operations follow the statements: the check of a distributed lock, and those that the
+ * transaction has added to its commit. They have no notes.
  */
 import { must } from '../../util/assert.ts';
 import type { QuorliteError } from '../../util/error.ts';
@@ -84,6 +85,7 @@ export function encodeTranscript(
   slow: boolean,
   flags: number = 0,
   lock?: HeldLock,
+  calls: readonly { readonly bytes: Uint8Array }[] = [],
 ): Uint8Array {
   const notes = new ByteWriter(seed.length + (statements.length + 1) * NOTE_BYTES);
   let bytes = 0;
@@ -95,13 +97,16 @@ export function encodeTranscript(
     if (statement.ids) writeIdRanges(notes, statement.ids);
     bytes += statement.bytes.length;
   }
+  for (const call of calls) bytes += call.bytes.length;
+  const callCount = calls.length + (lock ? 1 : 0);
   const out = new ByteWriter(notes.length + bytes + 32);
   out.u8(Op.txn);
-  out.u8(FLAG_TRANSCRIPT | (slow ? FLAG_SLOW : 0) | (lock ? FLAG_CALLS : 0));
+  out.u8(FLAG_TRANSCRIPT | (slow ? FLAG_SLOW : 0) | (callCount > 0 ? FLAG_CALLS : 0));
   out.blob(notes.view());
-  out.uint(statements.length + (lock ? 1 : 0));
+  out.uint(statements.length + callCount);
   for (const statement of statements) out.raw(statement.bytes);
   if (lock) writeStatement(out, fencingStatement(lock), statements.length);
+  for (const call of calls) out.raw(call.bytes);
   return out.view();
 }
 

@@ -54,6 +54,8 @@ export type ViewResult =
       readonly hasWritten: boolean;
       /** Whether the statement was a savepoint operation or a PRAGMA. */
       readonly isSetting: boolean;
+      /** See `Statements.rolledBackTo`. */
+      readonly rolledBackTo?: number;
     }
   | { readonly type: 'ended'; readonly answer: QuorliteError }
   /** The statement at `position`, which may be an earlier one, must get more ids. Then the work can be repeated. */

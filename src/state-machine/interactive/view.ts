@@ -239,7 +239,8 @@ export class View {
       throw WRITES;
     if (opening.mayWrite !== 'nothing') past.push({ ...statement, digest });
     const isSetting = statements.settings !== before;
-    return { type: 'answered', answer, digest, anyIdDigest, hasWritten, isSetting };
+    const { rolledBackTo } = statements;
+    return { type: 'answered', answer, digest, anyIdDigest, hasWritten, isSetting, rolledBackTo };
   }
 
   /**

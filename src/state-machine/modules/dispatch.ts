@@ -13,7 +13,7 @@ import { releaseOf } from '../../wire/feature-level.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { HOLD } from '../../wire/modules/locks/fencing.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
-import { FIRST_MODULE_CODE } from '../../wire/operation.ts';
+import { FIRST_MODULE_CODE, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
@@ -121,9 +121,18 @@ export function refuseCalls(body: Uint8Array, level: number): void {
   });
 }
 
+/** Validates one operation of a transaction without running it. */
+export function refuseCall(name: string, args: unknown, level: number): void {
+  resolveOperation(name, args, level);
+}
+
 /** The lock that a transaction requires has no statement position. */
-function partError(error: unknown, called: string, position: number): QuorliteError {
+function partError(error: unknown, called: string, position: number | undefined): QuorliteError {
   return publicError(error, called === HOLD.name ? undefined : position);
+}
+
+function isTranscript(body: Uint8Array): boolean {
+  return body[0] === Op.txn && (body[1]! & FLAG_TRANSCRIPT) !== 0;
 }
 
 /** The state that the modules of a database read. `settings` include that database's limits. */
@@ -266,11 +275,13 @@ export class Modules {
    * its SQL has run.
    */
   prepare(ordinal: number, body: Uint8Array): void {
+    // The operations of a transcript follow its statements, so their positions mean nothing to the caller.
+    const hasPositions = !isTranscript(body) || this.#host.settings.level < Since.commitCalls;
     const answers = callsOf(body).map(({ call, sql, params }, position) => {
       try {
         return call && this.#perform(sql, params, true);
       } catch (error) {
-        throw partError(error, sql, position);
+        throw partError(error, sql, hasPositions ? position : undefined);
       }
     });
     this.#answers.set(ordinal, answers);

@@ -155,6 +155,7 @@ function writeFields(operation: Uint8Array, detail: Detail): LogFields {
 
 function stepFields({ action, flags, statement }: Step, detail: Detail): LogFields {
   const read = statement && (readStatement(new ByteReader(statement)) as Pick<QueryRequest, 'sql'>);
+  if (read && action === 'call') return readFields({ ...read, call: true }, detail);
   const name = action === 'deferred' && flags & FLAG_CONCURRENT ? 'concurrent' : action;
   return { ...(read && readFields({ ...read, call: false }, detail)), op: `transaction.${name}` };
 }

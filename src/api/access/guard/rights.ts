@@ -15,9 +15,7 @@ import {
   type ScopeName,
 } from '../../../wire/access/grant.ts';
 import { tableScopeOf } from '../../../wire/access/scope.ts';
-import type { HeldLock } from '../../../wire/held-lock.ts';
 import { changesOwnRecord, LIST as LIST_DATABASES } from '../../../wire/modules/databases.ts';
-import { HOLD } from '../../../wire/modules/locks/fencing.ts';
 import { moduleOperation } from '../../../wire/modules/operations.ts';
 import { FIRST_MODULE_CODE, hasCalls, isImport, isUserWrite, Op } from '../../../wire/operation.ts';
 import { decodeOperation } from '../../../wire/operation-reader.ts';
@@ -84,10 +82,13 @@ export function checkWrite(grant: Grant, operation: Uint8Array): void {
   }
 }
 
-/** Throws `FORBIDDEN` unless the grant could put the lock into a `txn`. */
-export function checkHeldLock(grant: Grant, { key }: HeldLock): void {
-  checkRight(grant, rightForCall(HOLD.name));
-  if (isRestricted(grant)) checkCall(grant, HOLD.name, [key]);
+/** Throws `FORBIDDEN` unless the grant could put the module operation into a `txn`. */
+export function checkTransactionCall(
+  grant: Grant,
+  { sql: name, params }: { readonly sql: string; readonly params?: unknown },
+): void {
+  checkRight(grant, rightForCall(name));
+  if (isRestricted(grant)) checkCall(grant, name, params);
 }
 
 /** Names and arguments of the module calls in an encoded operation. Throws `BAD_REQUEST`. */

@@ -19,6 +19,7 @@ import {
 } from '../../../wire/metered-reader.ts';
 import { VOLATILE_CODES } from '../../../wire/modules/cache.ts';
 import { changesOwnRecord, PROTECT } from '../../../wire/modules/databases.ts';
+import { fencingStatement } from '../../../wire/modules/locks/fencing.ts';
 import {
   FIRST_MODULE_CODE,
   FLAG_SLOW,
@@ -48,7 +49,7 @@ import { type Guard, runQueued, thrownBy } from './guard.ts';
 import { PAID_ATTEMPTS } from './paid-writes.ts';
 import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
-import { checkHeldLock, checkWrite, rightFor } from './rights.ts';
+import { checkTransactionCall, checkWrite, rightFor } from './rights.ts';
 import { countOpening, countWrite } from './session-limits.ts';
 import { isAboutSession, sessionOpenedBy, TokenSessions } from './sessions.ts';
 import type { TokenShare } from './token-share.ts';
@@ -274,7 +275,7 @@ function admitWrite(guard: Guard, operation: Uint8Array, isPaid: boolean = false
  */
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   const { action, flags, statement, operation, lock } = decodeStep(step);
-  if (lock) checkHeldLock(guard.grant, lock);
+  if (lock) checkTransactionCall(guard.grant, fencingStatement(lock));
   // It would escape the check of its database.
   if (changesOwnRecord(operation?.[0])) guard.needs('admin');
   if (operation) admitWrite(guard, operation);
@@ -288,10 +289,12 @@ function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   // A rollback releases the lock even if the token is no longer valid.
   if (action !== 'rollback') guard.needs('read');
   if (action !== 'rollback' && action !== 'commit') {
-    guard.share?.count(mayWrite ? 'writes' : 'reads');
+    guard.share?.count(action === 'call' ? 'calls' : mayWrite ? 'writes' : 'reads');
     checkBounds(guard, statement ?? NOTHING, (flags & FLAG_SLOW) !== 0);
     checkDecodedSize(statement ?? NOTHING, STATEMENT_OVERHEAD_BYTES, readStatement);
   }
+  if (action === 'call')
+    checkTransactionCall(guard.grant, readStatement(new ByteReader(statement!)));
   const { id, kind, name } = guard.holder;
   const subject = kind === 'jwt' ? name : undefined;
   return ownedStep(step, id, mayWrite, guard.isBrief, guard.grant.begin, subject);

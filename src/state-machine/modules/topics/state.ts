@@ -9,6 +9,7 @@ import { logIndexOf } from '../../../wire/modules/positions.ts';
 import { EVENTS, LIST, PUBLISH } from '../../../wire/modules/topics/operations.ts';
 import { readValue, type SqlValue, writeValue } from '../../../wire/value.ts';
 import { positionAt, resolvePosition, seriesValues, withSeries } from '../../history/numbering.ts';
+import type { ClusterSettings } from '../../settings/settings.ts';
 import { requireFormat } from '../../state-module.ts';
 import { listIn, refuseLarge, waitIn } from '../arguments.ts';
 import { type ModuleResult, type Operate, type RecordModule, rowsResult } from '../contract.ts';
@@ -38,15 +39,19 @@ const LIST_COLUMNS: ModuleResult['columns'] = [
   { name: 'newest', decltype: 'INTEGER' },
 ];
 
+export function maxEventBytes({ valueBytes, topicBytes }: ClusterSettings): number {
+  return Math.min(valueBytes, topicBytes / 2);
+}
+
 const publish: Operate<TopicRecord> = ([name, value]) => {
   const topic = topicIn(name);
   if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
     throw badRequest('an event is bytes or a text of JSON');
   }
   return (records, at) => {
-    const { valueBytes, topicBytes, topicMs } = at.settings;
+    const { topicMs } = at.settings;
     const index = positionAt(at);
-    refuseLarge(value, Math.min(valueBytes, topicBytes / 2), 'a topic', 'topicBytes');
+    refuseLarge(value, maxEventBytes(at.settings), 'a topic', 'topicBytes');
     const before = headOf(records, topic) ?? beforeAll(records);
     const distance = index - before.index;
     const part = distance === 0 ? before.part + 1 : 1;
