@@ -39,6 +39,7 @@ export type {
 } from '../client/import-contract.ts';
 export type {
   BeginOptions,
+  CommitOperation,
   InteractiveTransaction,
   StatementOptions,
 } from '../client/interactive/contract.ts';

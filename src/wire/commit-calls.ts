@@ -10,3 +10,8 @@ export function commitCallsUnsupported(): QuorliteError {
     { hint: 'nothing was applied; finish the upgrade, or put the operation into a txn list' },
   );
 }
+
+/** A node of release 0.7 cannot decode the step. */
+export function explainCallRefusal(error: QuorliteError): QuorliteError {
+  return error.message.startsWith('malformed bytes') ? commitCallsUnsupported() : error;
+}

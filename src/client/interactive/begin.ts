@@ -12,7 +12,13 @@ import { decodeRows } from '../decode.ts';
 import type { CallLimits, Driver } from '../driver.ts';
 import { NestedSet } from '../nested-set.ts';
 import { atMostOne, exactlyOne, toExecuteResult, toRowid, wantsArrays } from '../results.ts';
-import type { BeginOptions, InteractiveTransaction, StatementOptions } from './contract.ts';
+import { encodeCommitOperation } from './commit-operation.ts';
+import type {
+  BeginOptions,
+  CommitOperation,
+  InteractiveTransaction,
+  StatementOptions,
+} from './contract.ts';
 import { type Pipelining, TransactionHandle } from './handle.ts';
 import { ATTEMPTS, MANAGED, type Managed, RETURNED, type Returned } from './retries.ts';
 import { RowIds, withLazyRowId } from './row-ids.ts';
@@ -178,6 +184,13 @@ class OpenTransaction implements InteractiveTransaction {
     this.#call(async () => {
       if (typeof sql !== 'string') throw badRequest('batch expects a SQL string');
       return { results: await this.#run<T>('script', [sql, undefined, options]) };
+    });
+
+  readonly addToCommit = (operation: CommitOperation, options?: CallOptions): Promise<void> =>
+    this.#call(async () => {
+      checkOptions('addToCommit', options, CALL_OPTIONS);
+      const call = encodeCommitOperation(operation, this.#parts.driver.database);
+      await this.#handle.addToCommit(call, this.#limits(options));
     });
 
   readonly savepoint = (name: string): Promise<void> => this.#control('SAVEPOINT', name);

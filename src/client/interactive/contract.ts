@@ -1,4 +1,6 @@
 /** Public types of interactive transactions. */
+import type { HeldLock } from '../../wire/held-lock.ts';
+import type { ModulePart } from '../../wire/modules/transaction-parts.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
 import type {
@@ -36,6 +38,12 @@ export interface StatementOptions extends Omit<ExecuteOptions, 'slow' | 'lock'> 
   /** How integers are returned. Default: the client's setting. */
   readonly integers?: IntegerMode | undefined;
 }
+
+/**
+ * What `addToCommit` takes: an event, a consumer's receipt, or a change of a durable cache or a counter, as in the list of
+ * `txn`. With `{ lock }`, the commit fails with `LOCK_LOST` unless that lock is still held.
+ */
+export type CommitOperation = ModulePart | { readonly lock: HeldLock };
 
 /** Statement options without `format`. */
 type RowOptions = Omit<StatementOptions, 'format'>;
@@ -89,6 +97,17 @@ export interface InteractiveTransaction {
     sql: string,
     options?: StatementOptions,
   ): Promise<{ readonly results: readonly ExecuteResult[] }>;
+  /**
+   * Adds an operation to the commit. It takes effect if and only if the transaction commits, and is dropped by a rollback to
+   * an earlier savepoint. If its condition is not met, the commit fails and applies nothing. Feature level 8.
+   *
+   * @example
+   * await db.transaction(async (tx) => {
+   *   const order = await tx.queryOne('INSERT INTO orders (item) VALUES (7) RETURNING id');
+   *   await tx.addToCommit({ topic: 'orders', notify: order });
+   * });
+   */
+  addToCommit(operation: CommitOperation, options?: CallOptions): Promise<void>;
   /** Creates a savepoint. */
   savepoint(name: string): Promise<void>;
   /** Undoes all changes made after the savepoint. The savepoint remains. */

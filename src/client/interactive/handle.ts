@@ -7,6 +7,7 @@ import { bytesToHex } from '@noble/hashes/utils.js';
 import type { NodeService } from '../../node/contract.ts';
 import { deadlineOf } from '../../util/deadline.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
+import { explainCallRefusal } from '../../wire/commit-calls.ts';
 import { decodePipelining } from '../../wire/control-results.ts';
 import { explainLockRefusal, type HeldLock } from '../../wire/held-lock.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
@@ -153,21 +154,37 @@ export class TransactionHandle {
     { sql, params, script, distinct }: HandleStatement,
     limits: CallLimits,
   ): Promise<readonly StatementResult[]> {
+    const statement =
+      params instanceof Promise
+        ? params.then((ready) => encodeStatement(sql, ready))
+        : encodeStatement(sql, params);
+    return this.#submit(script ? 'script' : 'statement', statement, limits, distinct);
+  }
+
+  /** `call` is a module operation, encoded as in a `txn`. */
+  addToCommit(call: Uint8Array, limits: CallLimits): Promise<unknown> {
+    return this.#submit('call', call, limits).catch((error) => {
+      throw explainCallRefusal(error);
+    });
+  }
+
+  #submit(
+    action: Step['action'],
+    statement: Uint8Array | Promise<Uint8Array>,
+    limits: CallLimits,
+    distinct?: boolean,
+  ): Promise<readonly StatementResult[]> {
     const isFirst = this.#lateBegin !== null;
-    const send = (statement: Uint8Array): Promise<readonly StatementResult[]> => {
-      const flags = distinct ? FLAG_DISTINCT : 0;
-      return this.#runStep(script ? 'script' : 'statement', limits, flags, statement);
-    };
-    const statement = params instanceof Promise ? null : encodeStatement(sql, params);
+    const send = (bytes: Uint8Array): Promise<readonly StatementResult[]> =>
+      this.#runStep(action, limits, distinct ? FLAG_DISTINCT : 0, bytes);
     if (this.isOpen) this.#lateBegin?.();
     let results: Promise<readonly StatementResult[]>;
-    if (statement !== null) {
-      const mayOverlap = statement.length <= PIPELINED_BYTES;
-      results = this.#enqueue(mayOverlap, () => send(statement));
-    } else {
+    if (statement instanceof Promise) {
       // The queued call reports the failure.
-      (params as Promise<unknown>).catch(() => {});
-      results = this.#enqueue(false, async () => send(encodeStatement(sql, await params)), true);
+      statement.catch(() => {});
+      results = this.#enqueue(false, () => statement.then(send), true);
+    } else {
+      results = this.#enqueue(statement.length <= PIPELINED_BYTES, () => send(statement));
     }
     if (!isFirst) return results;
     return results.catch((error) => Promise.reject((this.ticket === 0 && this.failure) || error));

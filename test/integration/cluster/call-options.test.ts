@@ -64,6 +64,7 @@ const CALLS: { readonly [path: string]: Call | null } = {
   // The lock of a transaction is an option of its begin.
   'begin().execute': exempt(INSERT, []),
   'begin().batch': exempt(INSERT),
+  'begin().addToCommit': exempt({ counter: 'counter', add: 1 }),
   'begin().commit': exempt(),
 
   query: read(...SELECT),

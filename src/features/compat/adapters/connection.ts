@@ -242,6 +242,19 @@ export class OpenTransaction implements Runner {
 }
 
 /**
+ * Kysely and Prisma hide the connection of a transaction, so their `addToCommit` reaches it with this raw query. The
+ * adapter consumes it.
+ */
+export const ADD_TO_COMMIT = 'ADD TO COMMIT';
+
+export function outsideTransaction(): QuorliteError {
+  return badRequest(
+    'addToCommit needs the object of an open transaction',
+    "nothing was applied; pass the argument of the transaction's callback",
+  );
+}
+
+/**
  * A client, which you close yourself, or a function that creates a client, which the ORM closes
  * when it shuts down.
  */

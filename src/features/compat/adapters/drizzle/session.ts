@@ -4,6 +4,7 @@ import type { BatchItem } from 'drizzle-orm/batch';
 import * as core from 'drizzle-orm/sqlite-core';
 import { npmVersion } from 'drizzle-orm/version';
 import type { ExecuteResult } from '../../../../client/contract.ts';
+import type { CommitOperation } from '../../../../client/interactive/contract.ts';
 import { lastWins } from '../../../../client/rows.ts';
 import { withBuffers } from '../../../../runtime/buffers.ts';
 import type { ArrayResult, Connection, Runner } from '../connection.ts';
@@ -103,6 +104,17 @@ export class QuorliteTransaction<
     super('async', parts.dialect, new Session(parts, scope.open), parts.schema, scope.depth);
     this.parts = parts;
     this.scope = scope;
+  }
+
+  /**
+   * Adds an event, a change of a cache or counter, or the check of a lock to the commit. It takes effect only if the
+   * transaction commits, and is dropped if a nested transaction around it rolls back.
+   *
+   * @example
+   * await tx.addToCommit({ topic: 'orders', notify: { id: 7 } });
+   */
+  addToCommit(operation: CommitOperation): Promise<void> {
+    return this.scope.addToCommit(operation);
   }
 
   /**

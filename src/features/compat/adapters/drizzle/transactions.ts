@@ -1,5 +1,6 @@
 /** The transactions of both Drizzle drivers, including retries and savepoints. */
 import { checkOptions } from '../../../../client/call-options.ts';
+import type { CommitOperation } from '../../../../client/interactive/contract.ts';
 import { ATTEMPTS } from '../../../../client/interactive/retries.ts';
 import { badRequest } from '../../../../util/error.ts';
 import { retry } from '../../../../util/retry.ts';
@@ -73,6 +74,11 @@ export class TransactionScope {
   constructor(open: OpenTransaction, depth: number) {
     this.open = open;
     this.depth = depth;
+  }
+
+  addToCommit(operation: CommitOperation): Promise<void> {
+    const { watch, tx } = this.open;
+    return watch.add(tx.addToCommit(operation).catch(throwAsSqlite));
   }
 
   /** Runs `body` in a savepoint. */

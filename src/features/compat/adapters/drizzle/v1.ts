@@ -7,6 +7,7 @@ import type { BatchItem, BatchResponse } from 'drizzle-orm-1/batch';
 import * as core from 'drizzle-orm-1/sqlite-core';
 import { npmVersion } from 'drizzle-orm-1/version';
 import type { Client, ExecuteResult } from '../../../../client/contract.ts';
+import type { CommitOperation } from '../../../../client/interactive/contract.ts';
 import { withRows } from '../../../../client/interactive/row-ids.ts';
 import { lastWins } from '../../../../client/rows.ts';
 import { withBuffers } from '../../../../runtime/buffers.ts';
@@ -164,6 +165,17 @@ export class QuorliteTransaction<
     super('async', parts.dialect, new Session(parts, scope.open), parts.relations, scope.depth);
     this.parts = parts;
     this.scope = scope;
+  }
+
+  /**
+   * Adds an event, a change of a cache or counter, or the check of a lock to the commit. It takes effect only if the
+   * transaction commits, and is dropped if a nested transaction around it rolls back.
+   *
+   * @example
+   * await tx.addToCommit({ topic: 'orders', notify: { id: 7 } });
+   */
+  addToCommit(operation: CommitOperation): Promise<void> {
+    return this.scope.addToCommit(operation);
   }
 
   /**

@@ -13,6 +13,7 @@ import {
 import { NO_RESULT, SqliteConnection } from '../../../../client/connection/connection.ts';
 import type { Bound } from '../../../../client/connection/parameters.ts';
 import { type Kind, kindOf } from '../../../../client/connection/statement-kind.ts';
+import type { CommitOperation } from '../../../../client/interactive/contract.ts';
 import { type RawRows, TAKE_LIVE_ROWS } from '../../../../client/live/orm-query.ts';
 import type { Lock } from '../../../../client/modules/locks/client.ts';
 import { lastWins } from '../../../../client/rows.ts';
@@ -25,12 +26,14 @@ import { badRequest, QuorliteError } from '../../../../util/error.ts';
 import type { TransactionMode } from '../../../../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../../../../wire/value.ts';
 import {
+  ADD_TO_COMMIT,
   type AdapterOptions,
   type ArrayResult,
   type ClientSource,
   Connection,
   type OpenTransaction,
   openSource,
+  outsideTransaction,
   requireMethod,
 } from '../connection.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
@@ -169,6 +172,11 @@ export class KyselyConnection
     const takeLiveRows: (() => RawRows) | undefined = Reflect.get(query.query, TAKE_LIVE_ROWS);
     if (takeLiveRows) return { rows: lastWins(withBuffers(takeLiveRows())) as R[] };
     try {
+      if (sql === ADD_TO_COMMIT) {
+        if (!this.#open) throw outsideTransaction();
+        await this.#open.tx.addToCommit(parameters[0] as CommitOperation);
+        return { rows: [] };
+      }
       this.#queries++;
       if (query === this.control && (await this.#runControl(sql))) return { rows: [] };
       this.#migrationLock?.signal.throwIfAborted();
