@@ -13,6 +13,7 @@ import { EDGE } from './edge.mjs';
 import { FEATURES } from './features.mjs';
 import { SHARED_DATA } from './shared-data.mjs';
 import { SINGLE_NODE } from './single-node.mjs';
+import { ZONES } from './zones.mjs';
 
 export const ROOT = join(import.meta.dirname, '../..');
 export const RESULTS = 'bench/figures/results.json';
@@ -20,6 +21,7 @@ const PAGE = 'docs/benchmarks.md';
 const RENDERERS = {
   ...SINGLE_NODE,
   ...COMPARISONS,
+  ...ZONES,
   ...FEATURES,
   ...AVAILABILITY,
   ...EDGE,

@@ -24,6 +24,7 @@ export const SECTIONS = {
     command: `peers/run.mjs one-call ${ROUNDS} --warm-ms {5000|50}`,
   },
   'postgres-light': { seconds: 30, command: `peers/run.mjs light ${ROUNDS}` },
+  zones: { seconds: 250, command: 'zones.mjs --rounds {3|1} --ms {1000|50} --warm-ms {4000|50}' },
   hiqlite: {
     seconds: 110,
     prepare: hiqliteProgram,

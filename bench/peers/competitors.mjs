@@ -3,12 +3,19 @@
  * `measure(load, concurrency, ms)`, or throws `Missing`.
  */
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { startClient } from './client-protocol.mjs';
 import { startPostgres } from './postgres.mjs';
-import { freePorts, launch, Missing, newFolder, requireProgram, untilOk } from './processes.mjs';
+import {
+  delayed,
+  freePorts,
+  launch,
+  Missing,
+  newFolder,
+  requireProgram,
+  untilOk,
+} from './processes.mjs';
 import { post, wrk } from './wrk.mjs';
 
 const HERE = import.meta.dirname;
@@ -19,14 +26,7 @@ export async function postgres() {
 
 /** Starts the client of `application-client.mjs`, and a relay that adds 1 ms to each round trip. */
 export async function application(options) {
-  const [delayedPort] = await freePorts(1);
-  const relay = launch(process.execPath, [
-    join(HERE, 'delay-relay.mjs'),
-    delayedPort,
-    options.port,
-    1,
-  ]);
-  await once(relay.stdout, 'data');
+  const [delayedPort] = await delayed([options.port], 1);
   const args = [join(HERE, 'application-client.mjs'), JSON.stringify({ ...options, delayedPort })];
   return startClient(process.execPath, args);
 }

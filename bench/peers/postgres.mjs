@@ -1,4 +1,4 @@
-/** Starts PostgreSQL with two streaming standbys. A commit waits until the primary and one standby have synced it. */
+/** Starts PostgreSQL with streaming standbys. A commit waits until a majority of the servers has synced it. */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, chownSync, existsSync, readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -7,8 +7,6 @@ import { atEnd, freePorts, Missing, newFolder } from './processes.mjs';
 
 const DEBIAN = '/usr/lib/postgresql';
 const PROGRAMS = ['initdb', 'pg_ctl', 'pg_basebackup'];
-const SETTINGS =
-  "synchronous_standby_names = 'ANY 1 (*)'\nshared_buffers = 256MB\nmax_connections = 150\n";
 
 /** Debian does not put the server's programs on the PATH. */
 function findPrograms() {
@@ -30,8 +28,17 @@ function unprivilegedUser() {
   return { uid, gid };
 }
 
-/** Returns the port of the primary. */
-export async function startPostgres() {
+/** Returns the port of the primary. `routeToPrimary` returns the port at which the standbys reach it. */
+export async function startPostgres({
+  servers = 3,
+  cacheMib = 256,
+  routeToPrimary = (port) => port,
+} = {}) {
+  const settings = [
+    `synchronous_standby_names = 'ANY ${servers >> 1} (*)'`,
+    `shared_buffers = ${cacheMib}MB`,
+    'max_connections = 150',
+  ];
   const [programs, user, folder] = [findPrograms(), unprivilegedUser(), newFolder()];
   if (user.uid !== undefined) chownSync(folder, user.uid, user.gid);
   const run = (program, ...args) =>
@@ -41,19 +48,20 @@ export async function startPostgres() {
       ...user,
     });
   record('PostgreSQL', { version: /\d[\d.]*/.exec(run('pg_ctl', '--version'))[0] });
-  const ports = await freePorts(3);
+  const ports = await freePorts(servers);
+  const primary = await routeToPrimary(ports[0]);
   for (const [at, port] of ports.entries()) {
     const data = join(folder, `server-${at}`);
     if (at === 0) {
       run('initdb', '-D', data, '-A', 'trust', '-U', 'bench', '--locale', 'C');
-      appendFileSync(join(data, 'postgresql.conf'), SETTINGS);
+      appendFileSync(join(data, 'postgresql.conf'), `${settings.join('\n')}\n`);
     } else {
       run(
         'pg_basebackup',
         '-h',
         '127.0.0.1',
         '-p',
-        ports[0],
+        primary,
         '-U',
         'bench',
         '-D',

@@ -1,5 +1,6 @@
 /** Tracks the processes and temporary directories of a comparison, and removes them on exit. */
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -40,6 +41,13 @@ export async function freePorts(count) {
   const ports = new Set();
   while (ports.size < count) ports.add(await freePort());
   return [...ports];
+}
+
+/** Returns ports that lead to `ports`, and add `ms` to each round trip. */
+export async function delayed(ports, ms) {
+  const script = join(import.meta.dirname, 'delay-relay.mjs');
+  const [line] = await once(launch(process.execPath, [script, ms, ...ports]).stdout, 'data');
+  return JSON.parse(line);
 }
 
 export async function untilOk(url) {

@@ -1,12 +1,8 @@
 /** Closed-loop load generator: each caller waits for a response before its next call. */
 
-/**
- * Each caller calls once, then repeats while `shouldContinue(now)`. Returns calls per second and
- * latencies in ms.
- */
-export async function closedLoop(concurrency, call, shouldContinue) {
+/** Each caller calls once, then repeats while `shouldContinue(now)`. Returns the latency of each call, in ms. */
+export async function latenciesOf(concurrency, call, shouldContinue) {
   const latencies = [];
-  const started = performance.now();
   async function caller() {
     let from = performance.now();
     do {
@@ -17,6 +13,13 @@ export async function closedLoop(concurrency, call, shouldContinue) {
     } while (shouldContinue(from));
   }
   await Promise.all(Array.from({ length: concurrency }, caller));
+  return latencies;
+}
+
+/** Returns the calls per second of `latenciesOf`, and its percentiles. */
+export async function closedLoop(concurrency, call, shouldContinue) {
+  const started = performance.now();
+  const latencies = await latenciesOf(concurrency, call, shouldContinue);
   const rate = (latencies.length / (performance.now() - started)) * 1000;
   const sorted = Float64Array.from(latencies).sort();
   const [p50, p99] = [0.5, 0.99].map((part) => sorted[Math.floor(sorted.length * part)]);
