@@ -34,6 +34,8 @@ export interface Workload {
   readonly needsSecret?: boolean;
   /** The workload needs `addDevice`. */
   readonly needsDevices?: boolean;
+  /** Its actors may use embedded clients, which change with each restart of their node. */
+  readonly embeds?: boolean;
   /** The workload needs `engine`. */
   readonly needsEngine?: boolean;
   /**
@@ -117,6 +119,8 @@ export type Receiver = (message: Message) => Promise<boolean>;
 export interface Conditions {
   /** Wall clocks may jump by hours in either direction. */
   readonly clockJumps: boolean;
+  /** How far the wall clock of one node is off for the whole run. */
+  readonly clockErrorMs?: number;
   /** Maximum clock drift, in parts per million. */
   readonly driftPpm: number;
   /** Nodes may restart, including all of them simultaneously. */
@@ -155,6 +159,11 @@ export interface WorkloadContext {
   sleep(ms: number): Promise<void>;
   /** Creates a remote client in its own process, subject to network faults. The run closes it. */
   connect(options?: SimulatedClientOptions): Client;
+  /**
+   * Places an actor in the process of a node, taking the nodes in rotation. Returns a function that gives its embedded
+   * client, or undefined while the node is down. Returns undefined for an actor that stays remote.
+   */
+  embed?(timeoutMs: number): (() => Client | undefined) | undefined;
   /**
    * Sends a write without a session to `node`, like `POST /v1/execute`. Fails with `NO_QUORUM` (not
    * applied) if the node is down, and with `TIMEOUT` (unknown) if it does not respond.

@@ -76,6 +76,8 @@ export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): 
   // A jump by days would start the periodic erasure, which changes pages that the checks expect to stay.
   if (swarm.faults.includes(clockJump.name))
     swarm.limits = { eraseMs: Number.MAX_SAFE_INTEGER, ...swarm.limits };
+  // The wrong clock must stay a minority.
+  if (swarm.voters < 3 || swarm.faults.includes(churn.name)) swarm.clockErrorMs = 0;
   // These runs have checks that a leadership transfer would fail.
   const needsOneLeader =
     swarm.faults.length === 0 || swarm.slowLinks || swarm.slowDisks || swarm.backups;
@@ -134,6 +136,7 @@ class Scenario {
     this.#load = new WorkloadRunner(this.#cluster, this.#invariants, {
       soleVoter: swarm.voters === 1 || options.faults.includes(churn),
       clockJumps: options.faults.includes(clockJump),
+      clockErrorMs: swarm.clockErrorMs,
       driftPpm: swarm.driftPpm,
       restarts: swarm.upgrade || options.faults.some(({ restarts }) => restarts),
       engineSwitches: options.faults.includes(engineSwitch),

@@ -36,6 +36,10 @@ export interface Swarm {
   readonly backups: boolean;
   /** The clients' credential: none, the API secret, or a token. */
   readonly access: 'open' | 'secret' | 'token';
+  /** The share of actors that use an embedded client, in the workloads that allow it. */
+  readonly embedded: number;
+  /** How far the wall clock of node 2 is off for the whole run. */
+  readonly clockErrorMs: number;
   /** An observer follows the cluster and serves some clients. */
   readonly observer: boolean;
   /** The database of the observer, the restore, and all workloads except `databases`. */
@@ -128,6 +132,8 @@ export function drawSwarm(
     upgradeFrom: random.split('upgrade').between(LEVEL_FLOOR, FEATURE_LEVELS[1] - 1),
     backups: random.chance(0.15),
     access: needsSecret && access === 'open' ? 'secret' : access,
+    embedded: random.split('embedded').pick([0, 0.5, 0.5, 1]),
+    clockErrorMs: names.includes('serial') ? drawClockError(random.split('clock error')) : 0,
     observer: random.split('observer').chance(0.25),
     database: managers.length > 0 ? databases.pick([MAIN, TENANT]) : MAIN,
     maxOpenDatabases: databases.shuffle([1, 3, 128]),
@@ -159,6 +165,11 @@ export function drawSwarm(
     },
     limits: Object.fromEntries(limits),
   };
+}
+
+/** Nodes trust a clock within a second of their own, and correct a date that is a minute ahead. */
+function drawClockError(random: Random): number {
+  return random.chance(0.6) ? random.pick([-1, 1]) * random.pick([300, 800, 20_000, 3_600_000]) : 0;
 }
 
 /** A quarter of the runs have priorities, often with ties. */

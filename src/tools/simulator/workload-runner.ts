@@ -151,12 +151,14 @@ export class WorkloadRunner {
     return machine && { machine, store: replica.stateMachine.main };
   }
 
-  #contextOf({ name, managesDatabases }: Workload): WorkloadContext {
+  #contextOf({ name, managesDatabases, embeds }: Workload): WorkloadContext {
     const { swarm, machines } = this.#cluster;
     const database = managesDatabases ? MAIN : swarm.database;
     const grant = database === MAIN ? {} : { databases: [database] };
     const run = this.#run;
     const orders = run.world.random.split(`clients of ${name}`);
+    const placement = run.world.random.split(`embedded clients of ${name}`);
+    let nextNode = placement.below(this.#nodes.length);
     const isRunning = (): boolean => this.#running;
     return {
       random: run.world.random.split(`workload ${name}`),
@@ -171,6 +173,11 @@ export class WorkloadRunner {
       stamp: () => ++this.#stamp,
       sleep: (ms) => run.sleep(ms),
       connect: (options) => this.connect(orders, { database, ...options }),
+      embed: (timeoutMs) => {
+        if (!embeds || !placement.chance(swarm.embedded)) return undefined;
+        const machine = machines[nextNode++ % this.#nodes.length]!;
+        return this.#cluster.embedded.at(machine, { database, timeoutMs });
+      },
       post: (node, write) =>
         post(run, machines[node - 1]!, write, managesDatabases ? MAIN_ID : this.#databaseId),
       createToken: (node, token, options) =>

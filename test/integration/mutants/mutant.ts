@@ -36,7 +36,7 @@ export const OFTEN: Swarm['checkpoint'] = { bytes: 1000, ms: 300 };
 /** Checkpoints at which nearly all of a disk is log. */
 export const RARELY: Swarm['checkpoint'] = { bytes: 8 * 1024 * 1024, ms: 60_000 };
 
-/** Runs of whole nodes: three voters without an upgrade, backups, tokens, an observer, slow links, encryption, priorities and read leases, unless `swarm` says otherwise. */
+/** Runs of whole nodes: three voters without an upgrade, backups, tokens, embedded clients, a wrong clock, an observer, slow links, encryption, priorities and read leases, unless `swarm` says otherwise. */
 export function nodes({ swarm, ...narrowed }: Omit<Runs, 'kind'>): Runs {
   const plain = {
     voters: 3,
@@ -50,6 +50,8 @@ export function nodes({ swarm, ...narrowed }: Omit<Runs, 'kind'>): Runs {
     encryption: false,
     leaderPriorities: [],
     readLeaseMs: 0,
+    embedded: 0,
+    clockErrorMs: 0,
   } as const;
   return { kind: 'node', ...narrowed, swarm: { ...plain, ...swarm } };
 }

@@ -30,6 +30,8 @@ export interface OutageContext {
   readonly peers: readonly Machine[];
   /** A client that is no probe, and that network faults spare. */
   readonly admin: Client;
+  /** Creates another such client, which starts at the target. The run closes it. */
+  connect(options?: ConnectOptions): Client;
   /** The process names of the probes. */
   readonly clients: readonly string[];
   /** Silences the probes' open connections, as when a NAT drops them. New connections work. */
@@ -60,6 +62,8 @@ export interface ProbeContext {
   readonly dialer: Dialer;
   /** The URLs of all nodes. The outage's target is first. */
   readonly urls: readonly string[];
+  /** The nodes other than the outage's target. */
+  readonly peers: readonly Machine[];
   /** The counter in the table `tick` and the topic `tick`, which another client increments continuously. */
   readonly tick: { readonly started: number; readonly acknowledged: number };
   connect(options?: ConnectOptions): Client;

@@ -3,6 +3,7 @@ import type { Machine } from '../cluster/machine.ts';
 import { TENANT } from '../contract.ts';
 import { LivenessFailure } from '../result.ts';
 import type { Outage, OutageContext } from './contract.ts';
+import { whileHoldingLock, withoutFailures, withSurvivors } from './transaction-outages.ts';
 
 const SHUTDOWN_MS = 30_000;
 const READY_MS = 60_000;
@@ -70,13 +71,20 @@ async function flap(context: OutageContext): Promise<void> {
   }
 }
 
-async function restartAll({ cluster, target, peers }: OutageContext): Promise<void> {
-  for (const machine of [target, ...peers]) {
-    await machine.shutDown(SHUTDOWN_MS);
-    machine.start();
-    await cluster.run.until(() => machine.node?.service.readiness().ok === true, READY_MS);
-    await cluster.run.sleep(500);
-  }
+async function restart({ cluster, target }: OutageContext): Promise<void> {
+  await target.shutDown(SHUTDOWN_MS);
+  target.start();
+  await cluster.run.until(() => target.node?.service.readiness().ok === true, READY_MS);
+  await cluster.run.sleep(500);
+}
+
+async function restartAll(context: OutageContext): Promise<void> {
+  for (const target of [context.target, ...context.peers]) await restart({ ...context, target });
+}
+
+async function transfer({ cluster, admin, peers }: OutageContext): Promise<void> {
+  await admin.cluster.transfer(peers[0]!.id);
+  await cluster.run.sleep(500);
 }
 
 /** A sync that hangs then leaves the node running. On a fast disk, it would freeze the process. */
@@ -164,6 +172,17 @@ export const OUTAGES: readonly Outage[] = [
       return hold();
     },
   },
+  ...atBoth('killed-with-lock', whileHoldingLock(kill, false)),
+  ...atBoth('powered-off-with-lock', whileHoldingLock(cutPower, false)),
+  ...atBoth('frozen-with-lock', whileHoldingLock(freeze, false)),
+  ...atBoth('cut-with-lock', whileHoldingLock(cut('both', allPeers), true)),
+  ...atBoth('mute-with-lock', whileHoldingLock(cut('out', allPeers), true)),
+  ...atBoth('deaf-with-lock', whileHoldingLock(cut('in', allPeers), false)),
+  ...atBoth('disk-hung-with-lock', whileHoldingLock(hangDisk, false), slowDownDisk),
+  { name: 'leader-killed-in-transactions', target: 'leader', inject: withSurvivors(kill) },
+  { name: 'leader-frozen-in-transactions', target: 'leader', inject: withSurvivors(freeze) },
+  ...atBoth('restarted-in-transactions', withoutFailures(restart)),
+  { name: 'transfer-in-transactions', target: 'leader', inject: withoutFailures(transfer) },
   { name: 'rolling-restart', target: 'leader', inject: restartAll },
   ...[false, true].map(
     (isWiped): Outage => ({

@@ -2,6 +2,7 @@
 import type { Client } from '../../../client/contract.ts';
 import { createEmbeddedClient } from '../../../client/embedded.ts';
 import type { QuorliteError } from '../../../util/error.ts';
+import type { Machine } from '../cluster/machine.ts';
 import { demand, TENANT } from '../contract.ts';
 import type { Probe, ProbeContext, Step } from './contract.ts';
 
@@ -44,6 +45,16 @@ async function observerClient({ observe, process: host }: ProbeContext): Promise
   return createEmbeddedClient(await observe(), { platform: host.platform });
 }
 
+/** In a rolling restart, the application stops with its node. */
+async function transactAt(machine: Machine, db: Client | undefined): Promise<void> {
+  const { node } = machine;
+  await db
+    ?.transaction((tx) => tx.execute('UPDATE counter SET n = n + 1'), { mode: 'immediate' })
+    .catch((error) => {
+      if (machine.node === node && !node?.inside.shuttingDown) throw error;
+    });
+}
+
 export const PROBES: readonly Probe[] = [
   { name: 'writer', open: (context) => writeAndRead(context.connect(), context) },
   {
@@ -63,6 +74,13 @@ export const PROBES: readonly Probe[] = [
             // An open transaction ends with its leader.
             if (error.code !== 'TRANSACTION_ENDED') throw error;
           });
+    },
+  },
+  {
+    name: 'embedded-transaction',
+    open({ cluster, peers }) {
+      const clients = peers.map((peer) => cluster.embedded.at(peer, { database: TENANT }));
+      return () => Promise.all(peers.map((peer, at) => transactAt(peer, clients[at]!())));
     },
   },
   {

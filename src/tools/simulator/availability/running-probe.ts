@@ -31,7 +31,7 @@ export class RunningProbe {
   #isStopped = false;
   #repeating: Promise<void> | null = null;
 
-  constructor(probe: Probe, given: Pick<ProbeContext, 'cluster' | 'urls' | 'tick'>) {
+  constructor(probe: Probe, given: Pick<ProbeContext, 'cluster' | 'urls' | 'peers' | 'tick'>) {
     const { world } = given.cluster.run;
     const { name } = probe;
     this.#probe = probe;

@@ -15,11 +15,13 @@ import { LivenessFailure, type RunResult } from '../result.ts';
 import { Run } from '../run.ts';
 import { type NodeRunOptions, swarmOf } from '../simulate-nodes.ts';
 import type { Swarm } from '../swarm.ts';
+import type { VirtualProcess } from '../virtual/process.ts';
 import { createRandom, type Random } from '../virtual/random.ts';
 import { MAX_WAIT_MS, type Outage, type OutageContext, type Probe } from './contract.ts';
 import { OUTAGES } from './outages.ts';
 import { PROBES } from './probes.ts';
 import { CREATE_ROWS, RunningProbe } from './running-probe.ts';
+import { CREATE_TALLIES } from './transaction-outages.ts';
 
 const TICK_MS = 200;
 const HOLD_MS = MAX_WAIT_MS + 1000;
@@ -49,6 +51,7 @@ function availabilitySwarm(seed: number, given: Partial<Swarm> | undefined): Swa
     maxOpenDatabases: [128],
     encryption: false,
     leaseless: 0,
+    clockErrorMs: 0,
     electionMs: 1000,
     latencyMs: [0.1, random.pick([0.5, 2, 5])],
     syncMs: [0.05, random.pick([0.2, 2, 10])],
@@ -111,7 +114,9 @@ class Scenario {
     await this.#settle();
     await this.#admin.batch(`${CREATE_ROWS}; CREATE TABLE tick AS SELECT 0 AS n`);
     await this.#admin.databases.create(TENANT);
-    await this.#admin.database(TENANT).execute('CREATE TABLE counter AS SELECT 0 AS n');
+    await this.#admin
+      .database(TENANT)
+      .batch(`CREATE TABLE counter AS SELECT 0 AS n; ${CREATE_TALLIES}`);
     this.#keepTicking().catch((error) => this.#run.fail(error));
     for (const outage of this.#random.shuffle(outages)) {
       await this.#settle();
@@ -152,14 +157,20 @@ class Scenario {
     const peers = [leader, ...followers].filter((one) => one !== target);
     const urls = [target, ...random.shuffle(peers)].map(({ id }) => urlOf(id));
     const probes = this.#probes.map(
-      (probe) => new RunningProbe(probe, { cluster, urls, tick: this.#tick }),
+      (probe) => new RunningProbe(probe, { cluster, urls, peers, tick: this.#tick }),
     );
+    const connected: VirtualProcess[] = [];
     const context: OutageContext = {
       cluster,
       random,
       target,
       peers,
       admin: this.#admin,
+      connect(options) {
+        const process = run.world.createProcess(`c${run.world.processes.length}`);
+        connected.push(process);
+        return connect(urls, { runtime: clientRuntime(process), ...options });
+      },
       clients: probes.map(({ process }) => process.name),
       forgetConnections: () => {
         for (const probe of probes) probe.forgetConnections();
@@ -171,6 +182,7 @@ class Scenario {
     await run.sleep(random.between(0, 1000));
     run.log?.(`${outage.name} begins at ${target.name}`);
     await outage.inject(context);
+    for (const process of connected) process.kill();
     run.world.network.healAll();
     await run.sleep(AFTER_MS);
     await Promise.all(probes.map((probe) => probe.stop(this.#admin)));

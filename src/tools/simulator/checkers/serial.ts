@@ -18,6 +18,9 @@ export interface Seen {
   hasFailed?: boolean;
 }
 
+/** A correction sets the date back by over a minute. Some of that may pass between two commits. */
+const CORRECTION_MS = 30_000;
+
 export class SerialReplay {
   readonly #writer: Writer;
   #wall = 0;
@@ -39,7 +42,8 @@ export class SerialReplay {
 
   /** The cluster may choose the time of a statement, but the clock of a serial run goes back only in a correction. */
   advanceTo(wall: number, mayBeCorrected: boolean = false): void {
-    this.#wall = mayBeCorrected ? wall : Math.max(this.#wall, wall);
+    const isCorrected = mayBeCorrected && wall < this.#wall - CORRECTION_MS;
+    this.#wall = isCorrected ? wall : Math.max(this.#wall, wall);
   }
 
   /** Runs a statement, and throws a `Violation` unless its result is the one that was `seen`. */
@@ -53,6 +57,11 @@ export class SerialReplay {
           `not serializable: ${sql} gave the ${field} ${is}, but ${should} in commit order on SQLite`,
       );
     }
+  }
+
+  /** Whether a read returns the rows that were `seen`. */
+  returns(sql: string, seen: Seen): boolean {
+    return JSON.stringify(this.#run(sql).rows) === JSON.stringify(seen.rows);
   }
 
   #run(sql: string): Seen {

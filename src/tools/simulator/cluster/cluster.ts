@@ -5,6 +5,7 @@ import type { OpenBackups } from '../../../node/node-options.ts';
 import { type Logger, silentLogger } from '../../../platform/logger.ts';
 import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
+import { EmbeddedClients } from './embedded-clients.ts';
 import { Keys } from './keys.ts';
 import { Machine, type MachineDeps, type Release } from './machine.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
@@ -29,6 +30,7 @@ export class Cluster implements MachineDeps {
   /** The initial machines, which are the ones that clients know. */
   readonly initialMachines: readonly Machine[];
   readonly receivers: Receivers;
+  readonly embedded: EmbeddedClients;
   readonly engines: readonly Engine[];
   /** Null in a run without encryption. */
   readonly keys: Keys | null;
@@ -52,6 +54,8 @@ export class Cluster implements MachineDeps {
       this.#isBootstrapped ||= this.isHealthy;
       for (const machine of this.machines) machine.supervise();
     });
+    this.embedded = new EmbeddedClients(run);
+    this.machines[1]?.process.clock.jumpWall(swarm.clockErrorMs);
   }
 
   /** Starts another machine, whose node asks to join. */

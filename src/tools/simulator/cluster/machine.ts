@@ -93,9 +93,9 @@ export class Machine {
     const { node } = this;
     if (node !== null && !this.process.paused) {
       const { platform } = this.process;
-      node.service.shutdown(() =>
-        platform.timers.after(LAST_RESPONSES_MS, () => this.process.exit()),
-      );
+      const exit = (): unknown =>
+        platform.timers.after(LAST_RESPONSES_MS, () => this.process.exit());
+      node.service.handOver!(() => node.service.shutdown(exit));
       if (!(await this.#cluster.run.until(() => this.node !== node, maxMs))) return false;
     }
     this.process.kill();

@@ -16,7 +16,7 @@ const MOVE = 'UPDATE accounts SET balance = balance + ? WHERE id = ?';
 const UNEXPLAINED = `SELECT id, balance FROM accounts WHERE balance <> ${OPENING} +
   (SELECT total(amount * ((payee = accounts.id) - (payer = accounts.id))) FROM transfers)`;
 
-export const bank: Workload = { name: 'bank', create };
+export const bank: Workload = { name: 'bank', embeds: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

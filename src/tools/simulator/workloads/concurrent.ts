@@ -24,7 +24,7 @@ const EXPECTED_ERRORS: readonly ErrorCode[] = ['CONFLICT', 'TRANSACTION_ENDED', 
 /** A transaction returns the check to run if it commits. */
 type Body = (tx: InteractiveTransaction, random: Random) => Promise<() => void>;
 
-export const concurrent: Workload = { name: 'concurrent', create };
+export const concurrent: Workload = { name: 'concurrent', embeds: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   /** The tag of each acknowledged entry, by its id. */

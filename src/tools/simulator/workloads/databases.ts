@@ -89,6 +89,7 @@ interface Slot {
 
 export const databases: Workload = {
   name: 'databases',
+  embeds: true,
   managesDatabases: true,
   create: (context) => new DatabasesRun(context),
 };

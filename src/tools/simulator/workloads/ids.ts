@@ -22,7 +22,7 @@ interface Issue {
   readonly at: number;
 }
 
-export const ids: Workload = { name: 'ids', create };
+export const ids: Workload = { name: 'ids', embeds: true, create };
 
 function inOneTxn(db: Client, write: number): Promise<ExecuteResult[]> {
   return db.txn([{ sql: TICKET }, { sql: ISSUE, params: [ref(0, 'id'), ref(0, 'at'), write] }]);

@@ -20,7 +20,7 @@ const EXPECTED_ERRORS: readonly ErrorCode[] = [
   'RESULT_NOT_KEPT',
 ];
 
-export const interactive: Workload = { name: 'interactive', create };
+export const interactive: Workload = { name: 'interactive', embeds: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const lists = new Lists(context, 'interactive');

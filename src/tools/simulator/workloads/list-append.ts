@@ -3,7 +3,7 @@ import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { actors } from './kit/actor.ts';
 import { Lists } from './kit/lists.ts';
 
-export const listAppend: Workload = { name: 'list-append', create };
+export const listAppend: Workload = { name: 'list-append', embeds: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const lists = new Lists(context, 'lists');

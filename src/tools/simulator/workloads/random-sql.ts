@@ -23,7 +23,7 @@ const CONTENT = RANDOM_TABLES.map(
   .concat("SELECT id || ' ' || hex(e) FROM random_vectors")
   .join(' UNION ALL ');
 
-export const randomSql: Workload = { name: 'random-sql', create };
+export const randomSql: Workload = { name: 'random-sql', embeds: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

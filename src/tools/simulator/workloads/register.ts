@@ -21,7 +21,7 @@ const READERS: readonly ((db: Client, key: number) => Promise<number>)[] = [
   },
 ];
 
-export const register: Workload = { name: 'register', create };
+export const register: Workload = { name: 'register', embeds: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const history = new History<RegisterInput, RegisterOutput>();

@@ -1,22 +1,23 @@
 /**
  * Random transactions of every mode over a random schema, beside plain writes and many open snapshots. Oracle: a serial
  * replay on SQLite. Each transaction appends its number to `serial_order`, which gives the commit order even if its outcome
- * is unknown. In half of the runs, some tables have a sequence; see `../checkers/sequence-ids.ts`.
+ * is unknown. One without writes must fit between two commits; see `../checkers/serial-reads.ts`. In half of the runs, some tables have a sequence; see `../checkers/sequence-ids.ts`.
  */
 import { PREVIOUS_HASH, SQLITE_HASH } from '../../../../wasm/load/sqlite-hash.ts';
 import type { ExecuteResult } from '../../../client/contract.ts';
 import type { InteractiveTransaction } from '../../../client/interactive/contract.ts';
 import { must } from '../../../util/assert.ts';
-import type { ErrorCode, QuorliteError } from '../../../util/error.ts';
+import { type ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { ENABLE_SEQUENCE, sequenceSql } from '../../../wire/sequences.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { GeneratedIds, ID_LOG, idLogTrigger } from '../checkers/sequence-ids.ts';
 import { type Seen, SerialReplay } from '../checkers/serial.ts';
+import { type Read, SerialReads } from '../checkers/serial-reads.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
-import { drawStatement, drawTables, type LedgerTable } from './kit/random-ledgers.ts';
+import { drawRead, drawStatement, drawTables, type LedgerTable } from './kit/random-ledgers.ts';
 
 const SCHEMA = `
   CREATE TABLE serial_order (n PRIMARY KEY, txn) WITHOUT ROWID;
@@ -25,12 +26,21 @@ const SCHEMA = `
   INSERT INTO serial_pages WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 24) SELECT i, 2, zeroblob(3000) FROM c`;
 const SNAPSHOTS = 12;
 const ARRAYS = { format: 'arrays' } as const;
-const MODES = ['concurrent', 'concurrent', 'concurrent', 'deferred', 'immediate'] as const;
+const MODES = [
+  'concurrent',
+  'concurrent',
+  'concurrent',
+  'deferred',
+  'immediate',
+  'immediate',
+] as const;
+const READER_MODES = ['concurrent', 'deferred', 'immediate', 'readonly'] as const;
 const EXPECTED_ERRORS: readonly ErrorCode[] = [
   'CONFLICT',
   'TRANSACTION_ENDED',
   'RESULT_NOT_KEPT',
   'SQL_CONSTRAINT',
+  'ABORTED',
 ];
 
 interface Step {
@@ -40,10 +50,14 @@ interface Step {
   result?: ExecuteResult<SqlValue[]>;
 }
 
-export const serial: Workload = { name: 'serial', needsEngine: true, create };
+export const serial: Workload = { name: 'serial', embeds: true, needsEngine: true, create };
 
 function append(txn: number): string {
   return `INSERT INTO serial_order SELECT coalesce(max(n), 0) + 1, ${txn} FROM serial_order`;
+}
+
+function givenUp(): QuorliteError {
+  return new QuorliteError('ABORTED', 'the callback throws', { outcome: 'not-applied' });
 }
 
 function see(step: Step, result: ExecuteResult<SqlValue[]>): void {
@@ -95,6 +109,7 @@ function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   /** The statements of every attempt, by its number. */
   const attempts = new Map<number, Step[]>();
+  const reads = new SerialReads(() => context.stamp());
   let tags = 0;
 
   function draw({ random }: Actor, txn: number): Step {
@@ -108,6 +123,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function body(actor: Actor, tx: InteractiveTransaction, txn: number): Promise<void> {
     const { random } = actor;
+    reads.begin(txn);
     for (let left = 1 + random.below(3); left > 0; left--) {
       const step = draw(actor, txn);
       const running = tx.execute(step.sql, [], ARRAYS);
@@ -127,6 +143,7 @@ function create(context: WorkloadContext): WorkloadRun {
     // A TEMP table moves a concurrent transaction under the lock.
     if (random.chance(0.1)) await tx.query('CREATE TEMP TABLE serial_temp (a)');
     await tx.query(append(txn));
+    if (random.chance(0.1)) throw givenUp();
   }
 
   async function transact(actor: Actor): Promise<void> {
@@ -135,17 +152,59 @@ function create(context: WorkloadContext): WorkloadRun {
     const call = actor.db.transaction((tx) => body(actor, tx, (txn = ledger.next())), { mode });
     const result = await actor.attempt(mode, call, EXPECTED_ERRORS);
     ledger.note(txn, result);
-    if (result.ending === 'ok') attempts.get(txn)!.forEach(readId);
+    if (result.ending !== 'ok') return;
+    reads.acknowledge(txn);
+    attempts.get(txn)!.forEach(readId);
+  }
+
+  /** A transaction without writes, whose callback may throw. */
+  async function read(actor: Actor): Promise<void> {
+    const { random } = actor;
+    const [mode, throws] = [random.pick(READER_MODES), random.chance(0.3)];
+    const finish = reads.beginReader();
+    let seen: Read[] = [];
+    const thrown = givenUp();
+    async function look(tx: InteractiveTransaction): Promise<void> {
+      seen = [];
+      for (let left = 1 + random.below(3); left > 0; left--) {
+        const sql = drawRead(random, tables);
+        seen.push({ sql, seen: { rows: (await tx.execute(sql, [], ARRAYS)).rows } });
+        await context.sleep(random.chance(0.05) ? random.below(3000) : random.below(12));
+      }
+      if (throws) throw thrown;
+    }
+    const call = actor.db.transaction(look, { mode });
+    const result = await actor.attempt('without writes', call, EXPECTED_ERRORS);
+    if (result.ending === 'ok') finish(`a ${mode} transaction without writes`, seen);
+    else if (result.error === thrown) {
+      context.count('thrown');
+      // Without a commit, only these reads cannot come from a replaced leader or from a commit that fails.
+      const isFinal = mode === 'readonly' || (context.conditions.faultFree && mode === 'deferred');
+      if (isFinal) finish(`a ${mode} callback that threw`, seen);
+    }
+  }
+
+  /** Transactions of one client that overlap share their node's loan of the write lock. */
+  function overlap(actor: Actor): Promise<unknown> {
+    const { random } = actor;
+    const later = async (): Promise<void> => {
+      await context.sleep(random.below(15));
+      await random.pick([transact, transact, write, read])(actor);
+    };
+    const others = Array.from({ length: random.pick([0, 0, 1, 3]) }, later);
+    return Promise.all([transact(actor), ...others]);
   }
 
   async function write(actor: Actor): Promise<void> {
     const txn = ledger.next();
     const step = draw(actor, txn);
     await context.sleep(actor.random.below(30));
+    reads.begin(txn);
     const call = actor.db.txn([{ sql: step.sql }, { sql: append(txn) }], ARRAYS);
     const result = await actor.attempt('plain', call, ['SQL_CONSTRAINT']);
     ledger.note(txn, result);
     if (result.ending !== 'ok') return;
+    reads.acknowledge(txn);
     see(step, result.value[0]!);
     readId(step);
   }
@@ -176,14 +235,17 @@ function create(context: WorkloadContext): WorkloadRun {
     try {
       replay.exec(schema);
       if (sequenced.length > 0) replay.followIds(sequenced, ids);
-      for (const txn of order) {
+      const checkReads = reads.checker(order, replay);
+      checkReads(0);
+      for (const [before, txn] of order.entries()) {
         demand(attempts.has(txn), () => `transaction ${txn} committed without running`);
         replay.exec('BEGIN');
         for (const { sql, tag, seen } of attempts.get(txn)!) {
           replay.advanceTo(times.get(tag) ?? 0, context.conditions.clockJumps && times.has(tag));
           replay.expect(sql, seen);
         }
-        replay.exec('COMMIT');
+        replay.exec(`${append(txn)}; COMMIT`);
+        checkReads(before + 1);
       }
       for (const sql of [
         ...tables.map(({ name }) => `SELECT rowid, * FROM ${name} ORDER BY rowid`),
@@ -206,7 +268,8 @@ function create(context: WorkloadContext): WorkloadRun {
         );
     },
     actors: [
-      ...actors(context, 'transactions', 4, transact),
+      ...actors(context, 'transactions', 4, overlap),
+      ...actors(context, 'readers', 2, read),
       ...actors(context, 'plain', 2, write),
       ...actors(context, 'snapshots', 1, async (actor) => {
         await actor.attempt('snapshots', holdSnapshots(actor, SNAPSHOTS), ['TRANSACTION_ENDED']);

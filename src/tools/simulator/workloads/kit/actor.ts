@@ -17,21 +17,28 @@ const LEVELS: readonly Consistency[] = ['linearizable', 'session', 'stale', { ma
 
 /**
  * One client with its own random stream. Some are pinned to one node or the observer, so they keep
- * calling a deposed leader.
+ * calling a deposed leader. An embedded one uses a remote client while its node is down.
  */
 export class Actor {
-  readonly db: Client;
   readonly random: Random;
   readonly #context: WorkloadContext;
+  readonly #remote: Client;
+  readonly #embedded: (() => Client | undefined) | undefined;
 
   /** Without `db`, connects with random options. */
   constructor(context: WorkloadContext, name: string, db?: Client) {
     const random = context.random.split(name);
     const nodes = random.chance(0.4) ? [random.pick(targetsOf(context))] : undefined;
     const followLeader = nodes === undefined && random.chance(0.6);
-    this.db = db ?? context.connect({ nodes, followLeader, timeoutMs: random.pick(TIMEOUTS_MS) });
+    const timeoutMs = db ? 0 : random.pick(TIMEOUTS_MS);
+    this.#remote = db ?? context.connect({ nodes, followLeader, timeoutMs });
+    this.#embedded = db ? undefined : context.embed?.(timeoutMs);
     this.random = random;
     this.#context = context;
+  }
+
+  get db(): Client {
+    return this.#embedded?.() ?? this.#remote;
   }
 
   /** Waits for a call, and counts it as `what` if it succeeds. */
@@ -42,6 +49,7 @@ export class Actor {
   ): Promise<Attempt<T>> {
     const result = await attempt(this.#context, call, expected);
     this.#context.count({ ok: what, fail: 'failed', unknown: 'unknown' }[result.ending]);
+    if (result.ending === 'ok' && this.db !== this.#remote) this.#context.count('embedded calls');
     return result;
   }
 

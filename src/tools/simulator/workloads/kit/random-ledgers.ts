@@ -46,6 +46,15 @@ export function drawTables(random: Random): LedgerTable[] {
   });
 }
 
+export function drawRead(random: Random, tables: readonly LedgerTable[]): string {
+  const { name } = random.pick(tables);
+  return random.pick([
+    `SELECT rowid, tag, v, at FROM ${name} ORDER BY rowid DESC LIMIT 1`,
+    `SELECT count(*), sum(v) FROM ${name}`,
+    'SELECT max(n) FROM serial_order',
+  ]);
+}
+
 /** `carried` is a number from an earlier result of the transaction. */
 export function drawStatement(
   random: Random,
