@@ -163,6 +163,11 @@ export interface Raft {
   readonly role: Role;
   readonly leader: ReplicaId;
   readonly commit: LogIndex;
+  /**
+   * On a leader, the highest index that a follower may have committed. It exceeds `commit` while an announced entry is
+   * unacknowledged. A leader's state is current only at this index, which may never commit (rule F6).
+   */
+  readonly commitBound: LogIndex;
   readonly lastIndex: LogIndex;
   readonly firstIndex: LogIndex;
   readonly membership: Membership;
@@ -200,6 +205,10 @@ export interface Raft {
   readIndex(context: number, leaseMs?: number): void;
   /** Leader: commits only entries that all these replicas have stored, until the next call or term (rule Q5). */
   setLeaseHolders(holders: readonly ReplicaId[]): void;
+  /** Lets this replica, as leader, form a quorum with one follower (rules F1, F2). Every member must support that. */
+  enableShortcuts(): void;
+  /** Leader: a caller on `follower` waits for the new entry at `index`, so its sync is announced there (rule F2). */
+  awaitedBy(follower: ReplicaId, index: LogIndex): void;
   transferLeadership(to: ReplicaId): ProposeRefusal | null;
   /**
    * Cancels a transfer to `to`. Returns false if there is none, or if the target was already asked

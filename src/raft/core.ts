@@ -1,7 +1,7 @@
 /**
  * The mutable state of one Raft replica. `raft.ts` dispatches inputs to functions over this state,
  * in `election.ts`, `roles.ts`, `replication.ts` (leader), `follower.ts`, `reads.ts`,
- * `transfer.ts`, `reconfigure.ts` and `recovery.ts`.
+ * `shortcuts.ts`, `transfer.ts`, `reconfigure.ts` and `recovery.ts`.
  */
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
@@ -96,9 +96,15 @@ export class Core {
   leaseHolders: readonly ReplicaId[] = [];
   /** Leader: see `Raft.setCompactedEntries`. */
   compactedEntries: CompactedEntries | null = null;
+  /** See `Raft.enableShortcuts`. */
+  hasShortcuts: boolean = false;
+  /** Leader: the highest index that it has announced to any follower (rule F2). */
+  announced: LogIndex = 0;
 
   /** Follower: the current leader's replication session. */
   leaderSession: number = 0;
+  /** Follower: the highest index that the leader of this term has announced as synced (rule F2). */
+  leaderSynced: LogIndex = 0;
   readonly forwarded: ForwardedReads;
   /** The read lease that the next request for a read index asks for. */
   wantedLeaseMs: number = 0;

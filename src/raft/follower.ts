@@ -11,6 +11,7 @@ import type { Draft } from './draft.ts';
 import { updateTracking } from './reconfigure.ts';
 import { learnRecoveryTarget } from './recovery.ts';
 import { becomeFollower } from './roles.ts';
+import { commitAnnounced } from './shortcuts.ts';
 
 /** Records the sender as the leader of this term and resets the election timer. */
 export function recognizeLeader(core: Core, message: Message): void {
@@ -111,10 +112,13 @@ function replyTo(
 export function handleHeartbeat(core: Core, heartbeat: Message): void {
   recognizeLeader(core, heartbeat);
   if (!core.installing) core.log.commitTo(Math.min(heartbeat.commit, core.log.last));
+  core.leaderSynced = Math.max(core.leaderSynced, heartbeat.index);
+  commitAnnounced(core);
   if (heartbeat.session === 0) return;
   learnRecoveryTarget(core, heartbeat);
   const reply = replyTo(core, MessageType.heartbeatReply, heartbeat);
   reply.read = heartbeat.read;
+  reply.index = core.log.stable;
   core.send(reply);
 }
 

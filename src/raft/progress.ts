@@ -37,6 +37,12 @@ export class Progress {
   commitSent: LogIndex = 0;
   /** Highest read round confirmed (rule L2). */
   readAcked: number = 0;
+  /** The newest entry that a caller on the follower waits for. */
+  awaited: LogIndex = 0;
+  /** The follower may have committed up to here by itself, also in an earlier boot (rule F2). */
+  announced: LogIndex = 0;
+  /** The highest read round at which it had synced no uncommitted entry, and so had committed none (rule F5). */
+  roundWithoutCommit: number = 0;
   /** A recovering replica does not count towards a quorum (rule D12). */
   recovering: boolean = false;
   /** Nonce of the recovering boot; 0 while unknown. */

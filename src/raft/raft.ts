@@ -73,6 +73,7 @@ import {
   tickLeader,
 } from './replication.ts';
 import { becomeFollower } from './roles.ts';
+import { commitAnnounced, commitBound } from './shortcuts.ts';
 import { beginTransfer, handleTimeoutNow, withdrawTransfer } from './transfer.ts';
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -153,6 +154,15 @@ class RaftCore implements Raft {
     maybeCommit(core);
   }
 
+  enableShortcuts(): void {
+    this.#core.hasShortcuts = true;
+  }
+
+  awaitedBy(follower: ReplicaId, index: LogIndex): void {
+    const progress = this.#input().progress.get(follower);
+    if (progress !== undefined) progress.awaited = index;
+  }
+
   hasEffects(): boolean {
     return this.#hasNewInput;
   }
@@ -189,7 +199,7 @@ class RaftCore implements Raft {
     return effects;
   }
 
-  /** Releases the messages that waited for the write, and lets a leader count its own log (rules D4, R13). */
+  /** Releases the messages that waited for the write, and lets the replica count its own log (rules D4, R13, F2). */
   storageDone(token: number): void {
     const core = this.#input();
     const completion = core.writes.complete(token);
@@ -202,6 +212,7 @@ class RaftCore implements Raft {
       assert(core.leader === 0 || core.role !== 'candidate', 'a candidate knows no leader');
     }
     if (core.role === 'leader') acknowledgeOwn(core);
+    else commitAnnounced(core);
     if (core.recovering) checkRecovered(core);
   }
 
@@ -305,6 +316,10 @@ class RaftCore implements Raft {
 
   get commit(): LogIndex {
     return this.#core.log.commit;
+  }
+
+  get commitBound(): LogIndex {
+    return commitBound(this.#core);
   }
 
   get lastIndex(): LogIndex {

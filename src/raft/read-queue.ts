@@ -18,6 +18,8 @@ export interface PendingRead {
   readonly requester: Requester;
   readonly index: LogIndex;
   readonly round: number;
+  /** Its request has confirmed the leader (rule F1). */
+  readonly isConfirmed: boolean;
 }
 
 /**
@@ -42,8 +44,8 @@ export class ReadQueue {
     this.#delayed.push(requester);
   }
 
-  add(requester: Requester, index: LogIndex): void {
-    this.#pending.push({ requester, index, round: this.round + 1 });
+  add(requester: Requester, index: LogIndex, isConfirmed: boolean = false): void {
+    this.#pending.push({ requester, index, round: this.round + 1, isConfirmed });
     this.#needsRound = true;
   }
 
@@ -61,11 +63,17 @@ export class ReadQueue {
     return true;
   }
 
-  /** Removes and returns the reads that a quorum for `round` confirms. */
-  confirm(round: number): PendingRead[] {
-    let count = 0;
-    while (count < this.#pending.length && this.#pending[count]!.round <= round) count++;
-    return count === 0 ? [] : this.#pending.splice(0, count);
+  /** Removes and returns the confirmed reads that `mayGrant` accepts. A quorum has acknowledged `round`. */
+  confirm(round: number, mayGrant: (read: PendingRead) => boolean = () => true): PendingRead[] {
+    const granted: PendingRead[] = [];
+    const waiting: PendingRead[] = [];
+    for (const read of this.#pending) {
+      const isConfirmed = read.isConfirmed || read.round <= round;
+      if (isConfirmed && mayGrant(read)) granted.push(read);
+      else waiting.push(read);
+    }
+    this.#pending = waiting;
+    return granted;
   }
 
   drain(): Requester[] {

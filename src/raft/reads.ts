@@ -1,12 +1,13 @@
 /**
- * The ReadIndex protocol for linearizable reads (rules L1 to L5, L7, L8, T2, T3). `replication.ts`
- * sends the heartbeat rounds.
+ * The ReadIndex protocol for linearizable reads (rules L1 to L5, L7, L8, F1, F5, T2, T3).
+ * `replication.ts` sends the heartbeat rounds.
  */
 import type { LogIndex } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
 import type { Core } from './core.ts';
 import { quorumValue } from './quorum.ts';
-import type { Requester } from './read-queue.ts';
+import type { PendingRead, Requester } from './read-queue.ts';
+import { commitBound, isQuorumWith } from './shortcuts.ts';
 
 /**
  * Queues a read on the leader, or forwards it to the leader. Drops it if no leader is known or the
@@ -14,7 +15,7 @@ import type { Requester } from './read-queue.ts';
  */
 export function readIndex(core: Core, context: number, leaseMs: number): void {
   if (core.role === 'leader') {
-    enqueueRead(core, { replica: core.id, context, leaseMs });
+    enqueueRead(core, { replica: core.id, context, leaseMs }, false);
   } else if (core.leader === 0 || core.forwarded.size >= core.limits.maxPendingReads) {
     core.dropped.push(context);
   } else {
@@ -31,11 +32,14 @@ export function isReady(core: Core): boolean {
   return core.role === 'leader' && core.log.termAt(core.log.commit) === core.term;
 }
 
-function enqueueRead(core: Core, requester: Requester): void {
+/** `isConfirmed` means that the request itself has confirmed this leader. */
+function enqueueRead(core: Core, requester: Requester, isConfirmed: boolean): void {
   const { reads, limits } = core;
+  const index = commitBound(core);
   if (core.transfer !== null || reads.size >= limits.maxPendingReads) refuse(core, requester);
-  else if (isReady(core)) reads.add(requester, core.log.commit);
-  else reads.delay(requester);
+  else if (!isReady(core)) reads.delay(requester);
+  else if (isConfirmed && index === core.log.commit) grant(core, requester, index);
+  else reads.add(requester, index, isConfirmed);
 }
 
 /** Grants the reads whose heartbeat round a quorum has acknowledged (rules L2, L4). */
@@ -47,7 +51,25 @@ export function confirmReads(core: Core): void {
     const progress = core.progress.get(replica);
     return progress === undefined || progress.recovering ? 0 : progress.readAcked;
   });
-  for (const read of reads.confirm(round)) grant(core, read.requester, read.index);
+  const confirmed = reads.confirm(round, (read) => knowsCommitsBefore(core, read));
+  for (const { requester, index } of confirmed) {
+    const { commit } = core.log;
+    // A follower may still commit the announced entries, without waiting for the holder of a new lease.
+    if (index > commit) grant(core, { ...requester, leaseMs: 0 }, commit);
+    else grant(core, requester, index);
+  }
+}
+
+/**
+ * Whether the commit index covers everything that followers had committed when the read arrived (rule F5). The read
+ * does not wait for an announced entry that its follower has not synced, so slow disks do not delay it.
+ */
+function knowsCommitsBefore({ log, progress }: Core, read: PendingRead): boolean {
+  if (read.index <= log.commit) return true;
+  for (const { announced, roundWithoutCommit } of progress.values()) {
+    if (announced > log.commit && roundWithoutCommit < read.round) return false;
+  }
+  return true;
 }
 
 function grant(core: Core, requester: Requester, index: LogIndex): void {
@@ -72,10 +94,15 @@ function readReply(core: Core, requester: Requester, index: LogIndex, reject: bo
 
 /**
  * A replica that is not the leader rejects the request, so that the follower can retry promptly.
+ *
+ * A request of this term proves that its sender had voted in no later term when the read began (rule F1). A lease still
+ * needs a round, whose heartbeats carry the promise (rule Q6).
  */
 export function handleReadIndex(core: Core, message: Message): void {
   const requester = { replica: message.from, context: message.read, leaseMs: message.leaseMs };
-  if (core.role === 'leader') enqueueRead(core, requester);
+  const mayConfirm = message.leaseMs === 0 && !message.recovering;
+  const isConfirmed = mayConfirm && isQuorumWith(core, message.from);
+  if (core.role === 'leader') enqueueRead(core, requester, isConfirmed);
   else refuse(core, requester);
 }
 
@@ -92,6 +119,7 @@ export function flushForwardedReads(core: Core): void {
   if (!core.forwarded.due) return;
   const request = core.draft(MessageType.readIndex, core.leader);
   request.read = core.forwarded.startRequest();
+  request.recovering = core.recovering;
   request.leaseMs = core.wantedLeaseMs;
   core.wantedLeaseMs = 0;
   core.send(request);

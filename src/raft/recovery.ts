@@ -52,10 +52,11 @@ function endRecovery(core: Core, progress: Progress): void {
 
 /**
  * Leader: `index` was just committed without the recovering replicas, so it becomes their recovery
- * target.
+ * target. It must cover the entries that a replica may have committed by itself before its crash (rule F7).
  */
 export function setRecoveryTargets(core: Core, index: LogIndex): void {
   for (const progress of core.progress.values()) {
+    if (index < progress.announced) continue;
     if (progress.recovering && progress.recoveryTarget === 0) progress.recoveryTarget = index;
   }
 }

@@ -11,6 +11,7 @@ import { isVoter, quorumValue, voteResult } from './quorum.ts';
 import { confirmReads, isReady } from './reads.ts';
 import { noteRecovery, setRecoveryTargets } from './recovery.ts';
 import { becomeFollower } from './roles.ts';
+import { announceSync } from './shortcuts.ts';
 import { advanceTransfer, tickTransfer } from './transfer.ts';
 
 /** So few bytes of entries cost less than the extra round trip after an empty probe. */
@@ -53,13 +54,14 @@ function progressOf(core: Core, peer: number): Progress {
 
 /**
  * Sends everything that is due: appends as far as each window allows, one heartbeat round for all
- * waiting reads, and new commit indexes that no append carries.
+ * waiting reads, announcements of its sync, and new commit indexes that no other message carries.
  */
 export function flushLeader(core: Core): void {
   const round = core.reads.startRound();
   for (const peer of core.peers) {
     const progress = progressOf(core, peer);
     sendPendingAppends(core, progress);
+    announceSync(core, progress);
     if (round && isVoter(core.membership, peer)) sendHeartbeat(core, progress);
     else if (knownCommit(core, progress) > progress.commitSent) sendCommit(core, progress);
   }
@@ -205,6 +207,7 @@ export function handleHeartbeatReply(core: Core, reply: Message): void {
   }
   if (reply.read <= progress.readAcked) return;
   progress.readAcked = reply.read;
+  if (reply.index <= core.log.commit && !reply.recovering) progress.roundWithoutCommit = reply.read;
   confirmReads(core);
 }
 
@@ -228,10 +231,12 @@ export function maybeCommit(core: Core): void {
     index = Math.min(index, core.progress.get(holder)?.match ?? 0);
   if (index <= log.commit || log.termAt(index) !== core.term) return;
   const wasReady = isReady(core);
+  const mayHoldReads = core.announced > log.commit;
   core.uncommittedBytes -= log.bytesOf(log.commit + 1, index);
   log.commitTo(index);
   if (core.recoveringPeers.size > 0) setRecoveryTargets(core, index);
   if (!wasReady) core.reads.ready(index);
+  if (mayHoldReads) confirmReads(core);
 }
 
 /**

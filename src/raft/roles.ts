@@ -76,6 +76,7 @@ function reset(core: Core, term: Term, leader: ReplicaId): void {
     core.term = term;
     core.vote = 0;
     core.forcedTicks = 0;
+    core.leaderSynced = 0;
   }
   core.leader = leader;
   core.votes.clear();
@@ -91,6 +92,7 @@ function endLeadership(core: Core): void {
   core.progress = new Map();
   core.transfer = null;
   core.leaseHolders = [];
+  core.announced = 0;
   core.uncommittedBytes = 0;
   core.snapshotRequests = [];
 }

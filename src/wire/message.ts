@@ -35,7 +35,11 @@ export interface Message {
   readonly to: ReplicaId;
   /** The sender's term; for preVote the term it would campaign in. */
   readonly term: Term;
-  /** append: index before the first entry. appendReply: last index matched, or the rejected one. vote: last index. snapshot: its index. */
+  /**
+   * append: index before the first entry. appendReply: last index matched, or the rejected one. vote: last index.
+   * snapshot: its index. heartbeat: the index that the leader announces as synced, or 0 (rule F2). heartbeatReply: the
+   * follower's last synced index (rule F5). The last two are used from feature level 8.
+   */
   readonly index: LogIndex;
   /** Term of the entry at `index`. */
   readonly logTerm: Term;
@@ -60,7 +64,7 @@ export interface Message {
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
   /**
-   * In replies: the sender may have lost entries, so its acknowledgement does not count (rule D12).
+   * In replies and readIndex: the sender may have lost entries, so it does not count (rule D12).
    */
   readonly recovering: boolean;
   /**
@@ -70,7 +74,7 @@ export interface Message {
   readonly read: number;
   /**
    * The replication session of an append, a heartbeat or a reply (rule R8). A heartbeat with
-   * session 0 only carries the commit index, and gets no reply.
+   * session 0 only carries the commit index or an announcement, and gets no reply.
    */
   readonly session: number;
   /**

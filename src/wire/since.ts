@@ -195,3 +195,5 @@ export const wrongIndexes = 8;
 export const wordingFreeState = 8;
 /** `UPDATE … FROM … LIMIT` fails if its FROM or WHERE clause calls a random function. */
 export const limitedJoins = 8;
+/** With up to three voters, a follower's request confirms the leader for a read, and the leader announces its syncs. */
+export const followerQuorums = 8;

@@ -41,13 +41,14 @@ function details(message: Message): string[] {
       return [
         `commit=${commit}`,
         ...(read > 0 ? [`read=${read}`] : []),
+        ...(index > 0 ? [`synced=${index}`] : []),
         ...(message.session === 0 ? ['notice'] : []),
         ...(hintIndex > 0 ? [`recovers-at=${hintIndex}`] : []),
       ];
     case MessageType.heartbeatReply:
       return read > 0 ? [`read=${read}`] : [];
     case MessageType.readIndexReply:
-      return [reject ? 'no' : `index=${index}`];
+      return [reject ? 'no' : `index=${index}`, ...(message.leaseMs > 0 ? ['lease'] : [])];
     case MessageType.removed:
       return [`index=${index}`];
     default:

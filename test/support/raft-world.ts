@@ -35,12 +35,14 @@ export const LIMITS: RaftLimits = {
 /**
  * Commands (replicas by number; `[…]` optional):
  *
- *     cluster 1 2 3 [relaxed] [limit=value …]   bootstrapped by the first; all others pristine
+ *     cluster 1 2 3 [relaxed] [shortcuts] [limit=value …]   bootstrapped by the first; all others pristine
  *     elect 1 [2 3]                             the others (all, or these) have lost their leader; 1 campaigns; settle
  *     run n [1 2 …]                             n ticks each, settling in between
  *     pristine 4                                a new replica with an empty disk
  *     past 1 term=4 vote=2 commit=2 log 1 3 3   1 restarts; after the bootstrap its log has entries of these terms
  *     campaign 1 | tick 1 [n] | lost 1 | stall 1 on|off | propose 1 text [n] | read 1 context
+ *     forward 1 2 text                          1 proposes a write of a caller on 2
+ *     holders 1 [2 …] | lease 2 context         the holders of read leases that 1 waits for; a request for one
  *     change 1 learner:4 voter:5 remove:2 | change 1 leave
  *     transfer 1 2 | checkpoint 1 [keep] | unreachable 1 2
  *     stream 1 2                                1 streams its checkpoint to 2; its core knows nothing of it
@@ -62,6 +64,7 @@ export class RaftWorld {
   #quiet = false;
   #limits: RaftLimits = LIMITS;
   #relaxed = false;
+  #shortcuts = false;
 
   /** Runs one command; returns what it printed. A broken invariant of the core under test is printed too. */
   run(command: string): readonly string[] {
@@ -103,6 +106,11 @@ export class RaftWorld {
       stall: input((replica, [on]) => replica.raft.setStorageStalled(on === 'on')),
       propose: input((replica, [text, count]) => this.#propose(replica, text!, Number(count ?? 1))),
       read: input((replica, [context]) => replica.raft.readIndex(Number(context))),
+      forward: input((replica, [origin, text]) => {
+        this.#printRefusal(replica.propose(new TextEncoder().encode(text), Number(origin)));
+      }),
+      holders: input((replica, ids) => replica.raft.setLeaseHolders(ids.map(Number))),
+      lease: input((replica, [context]) => replica.raft.readIndex(Number(context), 1000)),
       change: input((replica, changes) => this.#change(replica, changes)),
       transfer: input((replica, [to]) => {
         this.#printRefusal(replica.raft.transferLeadership(Number(to)));
@@ -238,6 +246,7 @@ export class RaftWorld {
     const limits = words.filter((word) => word.includes('=')).map((word) => word.split('='));
     this.#limits = { ...LIMITS, ...Object.fromEntries(limits.map(([k, v]) => [k, Number(v)])) };
     this.#relaxed = words.includes('relaxed');
+    this.#shortcuts = words.includes('shortcuts');
     for (const id of ids) this.#add(id);
     const founder = this.#replicas.get(ids[0]!)!;
     bootstrapDisk(founder.disk, ids);
@@ -260,7 +269,7 @@ export class RaftWorld {
   }
 
   #add(id: ReplicaId): VirtualReplica {
-    const options = { limits: this.#limits, relaxed: this.#relaxed };
+    const options = { limits: this.#limits, relaxed: this.#relaxed, shortcuts: this.#shortcuts };
     const replica = new VirtualReplica(id, options, this.#events());
     this.#replicas.set(id, replica);
     return replica;

@@ -35,6 +35,7 @@ import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { type Membership, onlyVoter } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { machineOf } from '../in-database.ts';
 import { ReadLeases } from '../read-leases/read-leases.ts';
 import { ReadGate } from '../reads/read-gate.ts';
@@ -449,6 +450,7 @@ export class Replica {
 
   #deliverMessages(): void {
     const now = this.#measuredMs();
+    if (this.stateMachine.level >= Since.followerQuorums) this.raft.enableShortcuts();
     for (const message of this.#inbox) {
       const isFromLeader = message.from === this.raft.leader;
       if (isFromLeader) this.#electionHold.heardLeader();

@@ -43,6 +43,8 @@ export interface ReplicaOptions {
   readonly limits: RaftLimits;
   /** Writes are acknowledged when they are written, and synced later (rule D12). */
   readonly relaxed: boolean;
+  /** The leader and one follower may form a quorum (rules F1, F2). */
+  readonly shortcuts: boolean;
 }
 
 export function memberOf(replica: ReplicaId): MemberInfo {
@@ -101,6 +103,7 @@ export class VirtualReplica {
     this.hash = this.disk.checkpoint.hash;
     this.applied = this.disk.checkpoint.index;
     this.#raft = createRaft({ ...this.disk.recovered(), id, limits, seed, recovering });
+    if (this.options.shortcuts) this.#raft.enableShortcuts();
     this.drain();
   }
 
@@ -280,12 +283,13 @@ export class VirtualReplica {
 
   /**
    * Proposes a payload without performing effects. Returns the entry, or the reason for rejecting
-   * it.
+   * it. `origin` is the follower that has forwarded it.
    */
-  propose(payload: Uint8Array): ReturnType<Raft['propose']> {
+  propose(payload: Uint8Array, origin: ReplicaId = 0): ReturnType<Raft['propose']> {
     const record = new Uint8Array(ENTRY_HEADER_BYTES + payload.length);
     record.set(payload, ENTRY_HEADER_BYTES);
     const result = this.raft.propose(record, EntryKind.commands);
+    if (typeof result !== 'string' && origin !== 0) this.raft.awaitedBy(origin, result.index);
     this.#events.proposed?.(this, result);
     return result;
   }

@@ -87,7 +87,9 @@ function propose(replica: VirtualReplica, random: Random): void {
   for (let left = random.chance(0.2) ? 5 : 1; left > 0; left--) {
     const payload = new Uint8Array(random.below(60));
     random.fill(payload);
-    replica.propose(payload);
+    const { members } = replica.membership;
+    const isForwarded = members.length > 0 && random.chance(0.7);
+    replica.propose(payload, isForwarded ? random.pick(members).replica : 0);
   }
   if (random.chance(0.7)) replica.drain();
 }

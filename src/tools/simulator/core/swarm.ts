@@ -27,6 +27,8 @@ export interface CoreSwarm {
   readonly stall: number;
   readonly depose: number;
   readonly limits: RaftLimits;
+  /** The leader and one follower may form a quorum (rules F1, F2). */
+  readonly shortcuts: boolean;
 }
 
 export function drawCoreSwarm(random: Random): CoreSwarm {
@@ -50,6 +52,7 @@ export function drawCoreSwarm(random: Random): CoreSwarm {
     stall: upTo(3),
     depose: upTo(4),
     limits: drawLimits(random),
+    shortcuts: random.chance(0.8),
   };
 }
 

@@ -6,8 +6,8 @@ export const READS: readonly Mutant[] = [
   {
     name: 'a leader reads without a round',
     file: 'src/raft/reads.ts',
-    find: 'reads.add(requester, core.log.commit)',
-    put: 'grant(core, requester, core.log.commit)',
+    find: 'reads.add(requester, index, isConfirmed)',
+    put: 'grant(core, requester, index)',
     runs: CORES,
   },
   {

@@ -28,7 +28,7 @@ class FollowerModel {
   waiting: boolean = false;
   /** The index after which the last probe started, or -1. */
   probed: LogIndex = -1;
-  /** The highest commit index sent. */
+  /** The highest index that was sent as committed, or announced. */
   sentCommit: LogIndex = 0;
   /** Ticks since the last periodic heartbeat. */
   silence: number = 0;
@@ -153,9 +153,11 @@ export class FlowRules {
   #checkHeartbeat(
     leader: VirtualReplica,
     model: FollowerModel,
-    { session, commit, to }: Message,
+    { session, commit, index, to }: Message,
   ): void {
-    if (session === 0) {
+    if (index > 0) {
+      demand(index > model.sentCommit, () => `${leader.id} announces ${index} to ${to} needlessly`);
+    } else if (session === 0) {
       demand(commit > model.sentCommit, () => `${leader.id} sends commit ${commit} to ${to} twice`);
     } else if (this.#ticking === leader) {
       model.lagging = model.view.match < leader.raft.lastIndex;
@@ -164,7 +166,7 @@ export class FlowRules {
       demand(isVoter(leader.membership, to), () => `${to} confirms reads but is not a voter`);
     }
     model.session = Math.max(model.session, session);
-    model.sentCommit = Math.max(model.sentCommit, commit);
+    model.sentCommit = Math.max(model.sentCommit, commit, index);
   }
 
   /**

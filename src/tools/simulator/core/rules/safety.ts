@@ -92,7 +92,9 @@ export class SafetyRules {
       const [entry] = raft.entries(index, index, Number.POSITIVE_INFINITY);
       this.#commitEntry(replica, entry!);
     }
-    if (news && raft.role === 'leader') this.#checkQuorum(replica, raft.commit);
+    if (!news) return;
+    if (raft.role === 'leader') this.#checkQuorum(replica, raft.commit);
+    else if (replica.options.shortcuts) this.#checkPair(replica, raft.commit);
   }
 
   #commitEntry(replica: VirtualReplica, entry: Entry): void {
@@ -118,6 +120,18 @@ export class SafetyRules {
       return replica !== undefined && holds(replica, index, term);
     });
     demand(quorum, () => `${index} is committed without a durable quorum`);
+  }
+
+  /** A follower is the first to commit an entry only if both it and that term's leader have synced it (rule F2). */
+  #checkPair(follower: VirtualReplica, index: LogIndex): void {
+    const term = follower.raft.termAt(index)!;
+    const leader = this.#replicas.get(this.#leaders.get(term) ?? 0);
+    // The bootstrap entry has no leader. In relaxed mode, the leader may have lost the entry since.
+    if (leader === undefined || leader.options.relaxed) return;
+    demand(
+      holds(follower, index, term) && holds(leader, index, term),
+      () => `${follower.id} commits ${index} before it and its leader have synced it (rule F2)`,
+    );
   }
 
   /** Log matching: one (index, term) has one content and one predecessor. */

@@ -56,6 +56,8 @@ export class StepRules {
   readonly #forced: Set<string> = new Set();
   /** Send time of the newest heartbeat received, by leader, term and follower. */
   readonly #contacts: Map<string, number> = new Map();
+  /** The highest announcement received, by follower and term. */
+  readonly #announced: Map<string, LogIndex> = new Map();
   readonly #asked: Map<number, number> = new Map();
   readonly #leading: Map<ReplicaId, Leading> = new Map();
   /** Restarts that replicas were notified of, by listener and peer. */
@@ -97,6 +99,8 @@ export class StepRules {
       const key = `${from}/${term}/${id}`;
       const sent = this.#sentAt.get(message) ?? 0;
       this.#contacts.set(key, Math.max(this.#contacts.get(key) ?? 0, sent));
+      const announced = this.#announced.get(`${id}/${term}`) ?? 0;
+      this.#announced.set(`${id}/${term}`, Math.max(announced, message.index));
     }
     if (type === MessageType.appendReply || type === MessageType.heartbeatReply) {
       const leading = this.#leading.get(id);
@@ -126,7 +130,7 @@ export class StepRules {
       const same = raft.lastIndex === last && raft.termAt(last) === lastTerm;
       demand(same, () => `${id} accepts entries of the old term ${message.term}`);
     }
-    if (raft.commit === commit) return;
+    if (raft.commit === commit || this.#wasAnnounced(replica)) return;
     const vouched =
       type === MessageType.append ? message.index + message.entries.length : raft.commit;
     const announced = type === MessageType.appendReply ? raft.commit : message.commit;
@@ -137,6 +141,22 @@ export class StepRules {
     if (leads || type === MessageType.appendReply) return;
     const known = raft.termAt(message.commit) === message.hintTerm;
     demand(known, () => `${id} treats a different entry at ${message.commit} as committed`);
+  }
+
+  /** Whether a follower may have reached its commit index by counting itself (rule F2). */
+  #wasAnnounced({ raft, id, recovering }: VirtualReplica): boolean {
+    const announced = this.#announced.get(`${id}/${raft.term}`) ?? 0;
+    return raft.commit <= announced && raft.termAt(raft.commit) === raft.term && !recovering;
+  }
+
+  /** The leader counts on one follower only if the two are a quorum of a settled membership (rule F3). */
+  #checkPair({ raft, id, membership, options }: VirtualReplica, follower: ReplicaId): void {
+    const isIntact = raft.progress().some((one) => one.replica === follower && !one.recovering);
+    const isQuorum = agree(membership, (voter) => voter === id || voter === follower);
+    demand(
+      options.shortcuts && isIntact && isQuorum && !raft.isChangingMembers,
+      () => `${id} takes itself and ${follower} for a quorum (rule F3)`,
+    );
   }
 
   ticked(replica: VirtualReplica): void {
@@ -177,6 +197,7 @@ export class StepRules {
     if (progress === undefined) return;
     this.flow.sent(sender, message, progress);
     if (type === MessageType.heartbeat) {
+      if (message.index > 0) this.#checkPair(sender, to);
       const holds = message.commit <= progress.match;
       demand(
         holds,
