@@ -5,7 +5,7 @@ import { startThreaded } from '../../support/threaded-node.ts';
 
 const BYTES = "SELECT pgsize FROM dbstat WHERE aggregate = TRUE AND name = 't'";
 
-test('dbstat runs in a reader thread, in live queries and beside buffered writes, but not in a write', async () => {
+test('dbstat runs in a reader thread and in live queries, but not in a write', async () => {
   const threads = await testThreads();
   const node = await startThreaded(threads);
   onTestFinished(() => node.shutdown());
@@ -16,10 +16,7 @@ test('dbstat runs in a reader thread, in live queries and beside buffered writes
   expect(threads.started).toBe(1);
   const live = db.live(BYTES)[Symbol.asyncIterator]();
   await live.next();
-  await db.transaction(async (tx) => {
-    await tx.query(BYTES);
-    tx.execute('DELETE FROM t');
-  });
+  await db.execute('DELETE FROM t');
   expect((await live.next()).value).toEqual([{ pgsize: 4096 }]);
   await live.return?.();
   await expect(db.execute(BYTES)).rejects.toMatchObject({

@@ -89,7 +89,7 @@ test('transactions: commit, rollback and idle timeout each free the slot', async
       await open.execute(sql);
       await pass(4000);
       expect(await codeOf(client().begin())).toBe('RATE_LIMITED');
-      await (await other.begin()).rollback();
+      await (await other.begin({ mode: 'deferred' })).rollback();
       if (end === 'idle') await pass(1500);
       else await (end === 'commit' ? open.commit() : open.rollback());
     }

@@ -1,6 +1,7 @@
 /** Interactive transactions belong to one token, whose rights apply to each statement. */
 import { expect, test } from 'vitest';
 import { holderOfClaims } from '../../../src/api/access/credentials/claims.ts';
+import { SQL_BEGIN } from '../../../src/client/interactive/begin.ts';
 import { connect } from '../../../src/exports/index.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { readGrant } from '../../../src/wire/access/grant.ts';
@@ -108,8 +109,30 @@ test.for(['immediate', 'concurrent'] as const)(
     expect(await modeOf(post('/v1/transactions', {}, SECRET))).toBe('deferred');
     for (const mode of [undefined, 'deferred', undefined] as const)
       expect(await modeOf((await db.begin({ mode })).query('SELECT 1'))).toBe(mode ?? begin);
+    const modes = () => node.client.statements.list().then((list) => list.statements[0]!.mode);
+    expect(await db.transaction((tx) => tx.query('SELECT 1').then(modes))).toBe('concurrent');
   },
 );
+
+test("without a token's mode, begin() is immediate and SQL's BEGIN is deferred", async () => {
+  const { admin, holder } = await secured('default modes', 'CREATE TABLE t (a)');
+  const mode = async () => (await admin.statements.list()).statements[0]!.mode;
+  const writer = await holder('writer', { rights: ['write'] });
+  const reader = await holder('reader', { rights: ['read'] });
+  for (const [db, options, expected] of [
+    [writer, {}, 'immediate'],
+    [writer, { [SQL_BEGIN]: true } as object, 'deferred'],
+    [reader, {}, 'readonly'],
+  ] as const) {
+    const tx = await db.begin(options);
+    await tx.query('SELECT 1');
+    expect(await mode()).toBe(expected);
+    await tx.rollback();
+  }
+  expect(await reader.transaction((tx) => tx.query('SELECT * FROM t').then(mode))).toBe('readonly');
+  const write = reader.transaction(async (tx) => void tx.execute('INSERT INTO t VALUES (1)'));
+  expect(await codeOf(write)).toBe('SQL_READ_ONLY');
+});
 
 test('the begin option needs a known mode and feature level 3', () => {
   const refusal = expect.objectContaining({ code: 'BAD_REQUEST' });

@@ -365,7 +365,7 @@ describe.each(['embedded', 'remote', 'URL'])('deletion, %s', (kind) => {
     expect(await acme.query(ALL)).toEqual([]);
   });
 
-  test('keeps what a buffered transaction has read out of the next database', async () => {
+  test('keeps what a callback has read out of the next database', async () => {
     const { acme, pass, recreate } = await start(kind);
     await acme.execute(INSERT, ['old']);
     await acme.transaction(async (tx) => {

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { moveDatabase } from '../../../src/tools/cli/move/move.ts';
+import { NEWEST_RELEASE, releasedClient } from '../../support/released.ts';
 import { Site } from '../../support/restores.ts';
 import {
   ADD,
@@ -69,13 +70,16 @@ test('a guard from the source does not pass on the target', async () => {
   onTestFinished(() => observer.shutdown());
   const grant = { rights: ['write'], databases: ['shop'], tables: ['notes', 'filler'] } as const;
   const scoped = to.connectTo('/databases/shop', (await to.db.tokens.create('app', grant)).token);
-  for (const db of [moved, scoped, observer.client]) expect(await optimistic(db)).toBe(2);
+  // The buffered callbacks of that release send a guard.
+  const released = await releasedClient(NEWEST_RELEASE, urls, { token });
+  onTestFinished(() => released.close());
+  for (const db of [moved, scoped, observer.client, released]) expect(await optimistic(db)).toBe(2);
   expect(await guarded(moved, index, target)).toBe('CONFLICT');
   // The observer must also apply the entry of a refused guard.
   const { index: last } = await moved.execute(ADD, ['last']);
   expect(await guarded(moved, last)).toBe('INDEX_GONE');
   const count = 'SELECT count(*) FROM filler';
-  expect(await observer.client.queryColumn(count)).toEqual([5]);
+  expect(await observer.client.queryColumn(count)).toEqual([6]);
 
   await lengthenLog(to.db, 100);
   expect(await guarded(moved, (await moved.execute(ADD, ['later'])).index)).toBe('ok');

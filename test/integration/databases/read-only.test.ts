@@ -36,7 +36,7 @@ test('every kind of write fails, and reads and other databases continue', async 
     vacuum: () => shop.execute('VACUUM'),
     long: () => shop.execute(SLOW),
     migrate: () => shop.migrate([{ id: 1, name: 'first', sql: 'CREATE TABLE more (a)' }]),
-    optimistic: () => shop.transaction(async (tx) => tx.execute(ADD, ['x'])),
+    callback: () => shop.transaction(async (tx) => tx.execute(ADD, ['x'])),
     statements: () =>
       commitConnection(shop, connectionLog(index, ['DELETE FROM notes']), null, WAIT),
     pages: () => commitConnection(shop, pages.takeLast(0, SUMMARY)!, null, WAIT),
@@ -62,6 +62,7 @@ test('every kind of write fails, and reads and other databases continue', async 
   );
 
   expect(await shop.queryColumn(NOTES)).toEqual(['before']);
+  expect(await shop.transaction((tx) => tx.queryColumn(NOTES))).toEqual(['before']);
   expect(await shop.cache('c', { volatile: true }).get('k')).toBeUndefined();
   expect(await shop.webhooks.list()).toEqual([]);
   expect((await cli('databases', 'list')).stdout).toMatch(/shop .* read-only/);

@@ -98,7 +98,7 @@ test('default timeouts outlast the trial and the apply, for the writer and for t
   const long = remote(followerId).execute(LONG);
   await sleep(500);
   const waiting = clients.map((client) => client.execute(SHORT));
-  const optimistic = follower.transaction(async (tx) => {
+  const callback = follower.transaction(async (tx) => {
     await tx.query(VALUES);
     tx.execute(SHORT);
   });
@@ -113,7 +113,7 @@ test('default timeouts outlast the trial and the apply, for the writer and for t
   expect(inside(leaderId).replica.proposals.pending).toBeLessThanOrEqual(clients.length + 3);
   expect(await follower.status()).toMatchObject({ longWrite: true });
   expect(await long).toMatchObject({ rowsAffected: 1 });
-  await Promise.all([...waiting, optimistic, interactive]);
+  await Promise.all([...waiting, callback, interactive]);
   expect(await follower.queryColumn(VALUES)).toEqual(['long', ...Array(7).fill('short')]);
   await sleep(500);
   expect(await follower.status()).toMatchObject({ term, leader: leaderId });

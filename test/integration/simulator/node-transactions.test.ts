@@ -55,7 +55,7 @@ test('writes queue in order behind a transaction, up to a limit; reads and count
   await sleep(10);
   waiting.push(db.execute(INSERT, ['e']));
   await expectCode(db.execute(INSERT, ['too many']), 'OVERLOADED');
-  await expectCode((await db.begin()).query('SELECT 1'), 'OVERLOADED');
+  await expectCode(db.begin(), 'OVERLOADED');
   expect(await values()).toEqual([]);
   await tx.execute(INSERT, ['b']);
   await Promise.all([tx.commit(), ...waiting]);
@@ -132,7 +132,8 @@ test('a transaction that read from an aborted commit cannot commit', async () =>
 test('an isolated leader confirms no reads', async () => {
   await open();
   cluster.world.network.isolate(cluster.leader()!.process.name);
-  const [deferred, readonly] = [await db.begin(), await db.begin({ mode: 'readonly' })];
+  const deferred = await db.begin({ mode: 'deferred' });
+  const readonly = await db.begin({ mode: 'readonly' });
   await deferred.query('SELECT * FROM t');
   const calls = [deferred.commit({ timeoutMs: 20_000 }), readonly.query('SELECT * FROM t')];
   await Promise.all(calls.map((call: Promise<unknown>) => expectCode(call, 'TRANSACTION_ENDED')));
@@ -300,7 +301,7 @@ async function expectTimeInOrder(): Promise<void> {
 test('a statement that waited for the lock has no earlier time than the writes before it', async () => {
   await open();
   const holder = await db.begin({ mode: 'immediate' });
-  const tx = await db.begin();
+  const tx = await db.begin({ mode: 'deferred' });
   const waiting = tx.execute(INSERT_TIME);
   await sleep(2000);
   await holder.execute(INSERT_TIME);
@@ -327,7 +328,7 @@ test('a commit that a deposed leader could not log does not carry its timestamps
 
 test("time does not go backwards after a transaction when the leader's wall clock does", async () => {
   await open();
-  const tx = await db.begin();
+  const tx = await db.begin({ mode: 'deferred' });
   await sleep(1000);
   await tx.execute(INSERT_TIME);
   cluster.leader()!.process.clock.jumpWall(-3_600_000);

@@ -256,7 +256,7 @@ describe('faults', () => {
     observer.converge();
   });
 
-  test('a transaction reads and guards a table that the observer does not have yet', async () => {
+  test('a transaction reads a table that the observer does not have yet', async () => {
     const cluster = started(32);
     cluster.converge();
     const observer = new VirtualObserver(cluster, { wakeMs: 60_000 });

@@ -67,7 +67,7 @@ test('every kind of read compiles a large statement in a thread', async () => {
   expect(await classified.json()).toMatchObject({ results: [{ values: [[1]] }] });
 }, 60_000);
 
-test('the thread reports the tables that an optimistic transaction must guard', async () => {
+test('the thread reports the tables that a buffered transaction of release 0.7 must guard', async () => {
   const request = { sql: MEDIUM, tables: true, consistency: 'stale', timeoutMs: 30_000 } as const;
   const result = await new Promise((resolve) =>
     node.service.query(request, (_, it) => resolve(it)),
@@ -141,7 +141,7 @@ test('a short write that is slow to compile moves to a thread, and a long list o
   await node.client.execute(`INSERT INTO mine ${doubling(14)}`);
   expect(metricOf(node, 'entries_in_thread_total')).toBe(before + 1);
   expect(await codeOf(node.client.execute(`INSERT INTO mine ${LARGE}`))).toBe('SQL_NOT_ALLOWED');
-  const transaction = await node.client.begin();
+  const transaction = await node.client.begin({ mode: 'deferred' });
   expect(await transaction.query(doubling(14))).toEqual([{ a: 2 ** 14 }]);
   expect(await codeOf(transaction.query(LARGE))).toBe('SQL_NOT_ALLOWED');
   await transaction.rollback();

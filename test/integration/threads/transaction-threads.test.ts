@@ -25,7 +25,7 @@ afterAll(async () => {
 });
 
 test('a transaction moves to a thread with its savepoints, may exceed hardSteps, and outlives the thread', async () => {
-  const tx = await node.client.begin();
+  const tx = await node.client.begin({ mode: 'deferred' });
   expect(await tx.queryValue(`${rows(300_000)} SELECT count(*) FROM n`)).toBe(300_000);
   const chance = await tx.queryValue('INSERT INTO t VALUES (random()) RETURNING v');
   await tx.savepoint('a');

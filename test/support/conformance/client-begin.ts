@@ -71,13 +71,27 @@ export function testClientBegin(fixture: ClientFixture): void {
       expect(await column(table)).toEqual([2]);
     });
 
-    test('reads use a stable snapshot; the first write conflicts only if rows that were read have changed', async () => {
+    test('without a mode, it holds the write lock when it returns', async () => {
+      const table = await fixture.table('n');
+      await fixture.client.execute(`INSERT INTO ${table} VALUES (1)`);
+      await (await fixture.client.begin()).rollback();
+      const tx = await fixture.client.begin();
+      const waiting = fixture.second.execute(`UPDATE ${table} SET n = n * 10`);
+      expect(await column(table)).toEqual([1]);
+      const n = await tx.queryValue<number>(`SELECT n FROM ${table}`);
+      await tx.execute(`UPDATE ${table} SET n = ?`, [n + 1]);
+      await Promise.all([tx.commit(), waiting]);
+      expect(await column(table)).toEqual([20]);
+    });
+
+    test('deferred reads use a stable snapshot; the first write conflicts only if rows that were read have changed', async () => {
       const { client, second } = fixture;
       const table = await fixture.table('n, id');
       await client.execute(`INSERT INTO ${table} VALUES (10, 1), (20, 2)`);
       const read = `SELECT n FROM ${table} WHERE id = ?`;
       const add = `UPDATE ${table} SET n = n + 1 WHERE id = ?`;
-      const [stale, fine] = [await client.begin(), await client.begin()];
+      const stale = await client.begin({ mode: 'deferred' });
+      const fine = await client.begin({ mode: 'deferred' });
       const reader = await client.begin({ mode: 'readonly' });
       await Promise.all([stale.query(read, [1]), fine.query(read, [2]), reader.query(read, [2])]);
       await second.execute(add, [1]);

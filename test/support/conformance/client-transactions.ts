@@ -136,91 +136,48 @@ export function testClientTransactions(fixture: ClientFixture): void {
           tx.execute(`UPDATE ${table} SET n = ?`, [n + 1]);
         });
       }
-      const all = await Promise.allSettled(
-        Array.from({ length: 6 }, (_, i) => increment(i % 2 ? client : second)),
-      );
-      const done = all.filter(({ status }) => status === 'fulfilled').length;
-      expect(done).toBeGreaterThan(0);
-      for (const one of all) {
-        if (one.status === 'rejected') expect(one.reason).toMatchObject({ code: 'CONFLICT' });
-      }
-      expect(await client.query(`SELECT n FROM ${table}`)).toEqual([{ n: done }]);
+      await Promise.all(Array.from({ length: 6 }, (_, i) => increment(i % 2 ? client : second)));
+      expect(await client.query(`SELECT n FROM ${table}`)).toEqual([{ n: 6 }]);
     });
 
-    test('a conflict reruns the callback a bounded number of times', async () => {
+    test('reads one snapshot without the write lock, and runs again only if a result has changed', async () => {
       const { client } = fixture;
-      const table = await fixture.table('n INTEGER');
-      await client.execute(`INSERT INTO ${table} VALUES (0)`);
-      let runs = 0;
-      const always = client.transaction(async (tx) => {
-        runs++;
-        await tx.query(`SELECT n FROM ${table}`);
-        await client.execute(`UPDATE ${table} SET n = n + 1`);
-        tx.execute(`UPDATE ${table} SET n = -1`);
+      const table = await fixture.table('id, n');
+      await client.execute(`INSERT INTO ${table} VALUES (1, 0), (2, 0)`);
+      const read = `SELECT n FROM ${table} WHERE id = 1`;
+      const seen: number[][] = [];
+      await client.transaction(async (tx) => {
+        const before = await tx.queryValue<number>(read);
+        await client.execute(`UPDATE ${table} SET n = n + 1 WHERE id = ?`, [seen.length + 1]);
+        seen.push([before, await tx.queryValue<number>(read)]);
+        tx.execute(`UPDATE ${table} SET n = ? WHERE id = 1`, [before + 10]);
       });
-      await expectCode(always, 'CONFLICT');
-      expect(runs).toBeGreaterThan(1);
-      expect(runs).toBeLessThanOrEqual(20);
-      expect(await client.query(`SELECT n FROM ${table}`)).toEqual([{ n: runs }]);
+      expect(seen).toEqual([
+        [0, 0],
+        [1, 1],
+      ]);
+      expect(await client.queryColumn(`SELECT n FROM ${table}`)).toEqual([11, 1]);
     });
 
-    test('a callback that read two different states is rerun, even if it threw', async () => {
+    test('reads its own writes, also those that it did not await', async () => {
       const { client } = fixture;
-      const table = await fixture.table('n INTEGER');
-      await client.execute(`INSERT INTO ${table} VALUES (0)`);
-      let runs = 0;
-      const value = await client.transaction(async (tx) => {
-        runs++;
-        const [before] = await tx.query<{ n: number }>(`SELECT n FROM ${table}`);
-        if (runs === 1) await client.execute(`UPDATE ${table} SET n = n + 1`);
-        const [after] = await tx.query<{ n: number }>(`SELECT n FROM ${table}`);
-        if (before!.n !== after!.n) throw new Error('two states');
-        return after!.n;
-      });
-      expect(value).toBe(1);
-      expect(runs).toBe(2);
-    });
-
-    test('reading a table after writing it is rejected; other reads succeed', async () => {
-      const { client } = fixture;
-      const parent = await fixture.table('id INTEGER PRIMARY KEY, n');
-      const child = await fixture.table(`id REFERENCES ${parent} ON DELETE CASCADE`);
-      const log = await fixture.table('what');
-      const other = await fixture.table('n');
-      await client.batch(`
-        CREATE TRIGGER ${log}_t AFTER UPDATE ON ${parent} BEGIN INSERT INTO ${log} VALUES ('u'); END;
-        CREATE VIEW ${other}_v AS SELECT n FROM ${parent};
-        INSERT INTO ${parent} VALUES (1, 1);
-        INSERT INTO ${child} VALUES (1);
-        INSERT INTO ${other} VALUES (5)`);
-      const deletes = `DELETE FROM ${parent} WHERE id = ?`;
-      const updates = `UPDATE ${parent} SET n = (SELECT n FROM ${other})`;
-      const cases = [
-        [deletes, [1], parent],
-        [deletes, [1], child],
-        [updates, [], log],
-        [updates, [], `${other}_v`],
-        [`WITH x AS (SELECT 1) INSERT INTO "${other}" SELECT * FROM x`, [], other],
-      ] as const;
-      for (const [write, params, table] of cases) {
-        const reading = client.transaction(async (tx) => {
-          expect(await tx.query(`SELECT count(*) AS n FROM ${table}`)).toHaveLength(1);
-          tx.execute(write, params);
-          return tx.query(`SELECT count(*) AS n FROM ${table}`);
-        });
-        const error = await expectCode(reading, 'BAD_REQUEST');
-        expect(error.message).toContain('cannot see');
-        expect(error.hint).toContain('txn');
-      }
+      const table = await fixture.table('n');
+      const numbers = Array.from({ length: 100 }, (_, n) => n);
       const seen = await client.transaction(async (tx) => {
-        tx.execute(updates);
-        const rows = await tx.query(`SELECT n FROM ${other}`);
-        expect(await tx.query('SELECT 1 AS one')).toEqual([{ one: 1 }]);
-        tx.execute(`INSERT INTO ${log} VALUES ('written')`);
-        return rows;
+        for (const n of numbers) tx.execute(`INSERT INTO ${table} VALUES (?)`, [n]);
+        return tx.queryColumn(`SELECT n FROM ${table} ORDER BY rowid`);
       });
-      expect(seen).toEqual([{ n: 5 }]);
-      expect(await client.query(`SELECT what FROM ${log}`)).toHaveLength(2);
+      expect(seen).toEqual(numbers);
+    });
+
+    test('a write that it did not await rolls it back by failing', async () => {
+      const { client } = fixture;
+      const table = await fixture.table('n UNIQUE');
+      const failed = client.transaction(async (tx) => {
+        for (const n of [1, 1, 2]) tx.execute(`INSERT INTO ${table} VALUES (?)`, [n]);
+      });
+      expect((await expectCode(failed, 'SQL_CONSTRAINT')).outcome).toBe('not-applied');
+      expect(await client.query(`SELECT * FROM ${table}`)).toEqual([]);
     });
 
     test('an error in the callback aborts the transaction and applies nothing', async () => {
@@ -248,8 +205,8 @@ export function testClientTransactions(fixture: ClientFixture): void {
     test('cannot be used after its callback has returned', async () => {
       const { client } = fixture;
       const tx = await client.transaction(async (inner) => inner);
-      await expectCode(tx.query('SELECT 1'), 'BAD_REQUEST');
-      expect(() => tx.execute('SELECT 1')).toThrow(QuorliteError);
+      await expectCode(tx.query('SELECT 1'), 'TRANSACTION_ENDED');
+      await expectCode(tx.execute('SELECT 1'), 'TRANSACTION_ENDED');
     });
   });
 }

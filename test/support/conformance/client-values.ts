@@ -179,8 +179,8 @@ export function testClientValues(fixture: ClientFixture): void {
         expect((await expectRefused(alone, /^parameter 2: /)).statement).toBe(1);
         const many = client.txn([first, { sql, many: [['a', 'b'], positional] }]);
         expect((await expectRefused(many, /^many\[1\]: parameter 2: /)).statement).toBe(1);
-        const buffered = client.transaction(async (tx) => tx.execute(sql, positional));
-        expect((await expectRefused(buffered, /^parameter 2: /)).statement).toBe(0);
+        const unawaited = client.transaction(async (tx) => void tx.execute(sql, positional));
+        await expectRefused(unawaited, /^parameter 2: /);
         expect(await client.query(`SELECT * FROM ${table}`)).toEqual([]);
       });
     });
@@ -257,7 +257,7 @@ export function testClientValues(fixture: ClientFixture): void {
       expect(await Promise.all(reads)).toEqual([2, '01']);
     });
 
-    test('a buffered transaction keeps the parameters of each call', async () => {
+    test('a callback keeps the parameters of each call', async () => {
       const { client } = fixture;
       const table = await fixture.table('v');
       const bytes = Uint8Array.of(0);
