@@ -3,7 +3,7 @@ import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { startPostgres } from '../peers/postgres.mjs';
-import { delayed, freePorts, launch, newFolder } from '../peers/processes.mjs';
+import { delayed, freePorts, launch, newFolder, requireProgram } from '../peers/processes.mjs';
 import { generatePrismaClients } from './prisma-clients.mjs';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -43,6 +43,7 @@ async function startApplication(runtime, options) {
 }
 
 export async function deploy({ orm, runtime, zones, delayMs, cacheMib, checkout }) {
+  requireProgram(COMMANDS[runtime][0], 'run npm ci --prefix test/runtimes');
   if (orm === 'prisma') generatePrismaClients();
   const build = install(checkout);
   const fromAfar = async (ports) => (delayMs > 0 ? delayed(ports, delayMs) : ports);
