@@ -1,6 +1,7 @@
 /** `db.begin()`, `db.transaction()`, and the methods of an interactive transaction. */
 
 import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
+import { type BackoffRange, backoff } from '../../util/retry.ts';
 import { checkLock } from '../../wire/modules/locks/fencing.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
@@ -26,6 +27,9 @@ import { StatementWatch } from './statement-watch.ts';
 
 const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', 'lock', ...CALL_OPTIONS];
 const STATEMENT_OPTIONS: readonly string[] = ['format', 'integers', 'decode', ...CALL_OPTIONS];
+
+/** The pauses of a callback while too many transactions are open. */
+const ADMISSION_PAUSE_MS: BackoffRange = [20, 500];
 
 /** An internal option of `begin`, for SQL's `BEGIN`: the transaction is deferred unless the caller or its token names a mode. */
 export const SQL_BEGIN: unique symbol = Symbol.for('quorlite.sqlBegin');
@@ -63,22 +67,31 @@ export class ClientTransactions {
 
   async begin(options: InternalOptions = {}): Promise<InteractiveTransaction> {
     checkOptions('begin', options, BEGIN_OPTIONS);
-    return new OpenTransaction(await this.#begin(options), this.#parts, options);
+    const { handle, begun } = this.#begin(options, true);
+    await begun;
+    return new OpenTransaction(handle, this.#parts, options);
   }
 
-  /** Runs `body` in a transaction, and again if that conflicts or is lost before anything is applied. */
+  /**
+   * Runs `body` in a transaction, and again if that conflicts or is lost before anything is applied. While too many
+   * transactions are open, a concurrent one waits until its timeout.
+   */
   async run<T>(
     body: (tx: InteractiveTransaction) => Promise<T>,
     options: BeginOptions = {},
   ): Promise<T> {
     checkOptions('transaction', options, BEGIN_OPTIONS);
-    const { mode: first = 'concurrent' } = options;
-    for (let attempt = 1, wasLost = false; ; attempt++) {
-      const locks = attempt > ATTEMPTS.withoutLock;
+    const { driver, callLimits } = this.#parts;
+    const { mode: first = 'concurrent', signal } = options;
+    const deadline = driver.monotonicMs() + callLimits(options).timeoutMs;
+    for (let attempt = 1, refusals = 0, wasLost = false; ; ) {
       const mode = attempt > 1 && first === 'deferred' ? 'immediate' : first;
-      const handle = await this.#begin({ ...options, mode, [MANAGED]: { locks } });
-      const tx = new OpenTransaction(handle, this.#parts, { ...options, [MANAGED]: { locks } });
+      const managed = { ...options, mode, [MANAGED]: { locks: attempt > ATTEMPTS.withoutLock } };
+      // After a refusal, the callback does not start again until its transaction is admitted.
+      const { handle, begun } = this.#begin(managed, refusals === 0);
+      const tx = new OpenTransaction(handle, this.#parts, managed);
       try {
+        await begun;
         const result = await body(tx);
         await tx.finish();
         return result;
@@ -87,16 +100,27 @@ export class ClientTransactions {
         await handle.settled;
         // The callback may have wrapped the error that aborted the transaction.
         const { code, retryable, outcome } = handle.failure ?? {};
+        if (!retryable || outcome !== 'not-applied' || signal?.aborted) throw error;
+        if (code === 'OVERLOADED' && handle.ticket === 0 && mode === 'concurrent') {
+          const pauseMs = backoff(ADMISSION_PAUSE_MS, ++refusals, driver.random());
+          if (driver.monotonicMs() + pauseMs >= deadline) throw error;
+          await driver.pause(pauseMs, signal);
+          continue;
+        }
         // A transaction that is lost twice probably exceeds a time limit.
         const isLost: boolean = code === 'TRANSACTION_ENDED' && !wasLost;
-        const mayRetry = (code === 'CONFLICT' || isLost) && retryable && outcome === 'not-applied';
-        if (!mayRetry || attempt === ATTEMPTS.total || options.signal?.aborted) throw error;
+        if (!(code === 'CONFLICT' || isLost) || attempt === ATTEMPTS.total) throw error;
         wasLost ||= isLost;
+        attempt++;
       }
     }
   }
 
-  async #begin(options: InternalOptions): Promise<TransactionHandle> {
+  /** With `mayDelay`, the begin may be sent together with the first statement. Otherwise `begun` has its outcome. */
+  #begin(
+    options: InternalOptions,
+    mayDelay: boolean,
+  ): { handle: TransactionHandle; begun?: Promise<void> } {
     const { mode, slow, signal, [MANAGED]: managed } = options;
     if (mode !== undefined && !MODES.includes(mode))
       throw badRequest("mode must be 'deferred', 'immediate', 'readonly' or 'concurrent'");
@@ -122,10 +146,10 @@ export class ClientTransactions {
     const begin = { mode, defaultMode, slow, lock, locks: managed?.locks } as const;
     // The caller of an immediate `begin` may rely on holding the lock when it returns.
     const mayLock = (mode ?? defaultMode) === 'immediate';
-    const canWait = this.#pipelining.isSupported && (!mayLock || managed);
-    if (canWait) handle.beginWithFirst(begin, limits);
-    else await handle.begin(begin, limits);
-    return handle;
+    const canWait = mayDelay && this.#pipelining.isSupported && (!mayLock || managed);
+    if (!canWait) return { handle, begun: handle.begin(begin, limits) };
+    handle.beginWithFirst(begin, limits);
+    return { handle };
   }
 
   /** Rolls back all open transactions. */

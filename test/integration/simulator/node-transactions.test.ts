@@ -62,6 +62,24 @@ test('writes queue in order behind a transaction, up to a limit; reads and count
   expect(await values()).toEqual([...'abcde']);
 });
 
+test('callbacks beyond maxTransactions wait for a slot until their timeout', async () => {
+  await open({ limits: { maxTransactions: 2 } });
+  const remote = cluster.connect([1, 2, 3]);
+  let runs = 0;
+  const insert = (client: Client, value: string, timeoutMs?: number) =>
+    client.transaction((tx) => tx.execute(INSERT, [`${value} ${runs++}`]), { timeoutMs });
+  // In a client's first burst, each begin is sent before its callback starts.
+  for (const client of [follower, follower, remote, remote])
+    await Promise.all(Array.from({ length: 10 }, () => insert(client, 'burst')));
+  expect(await values()).toHaveLength(40);
+  expect(runs).toBeLessThanOrEqual(20 + 2 * 20);
+
+  const holders = [await db.begin({ mode: 'concurrent' }), await db.begin({ mode: 'concurrent' })];
+  await Promise.all(holders.map((tx) => tx.query('SELECT 1')));
+  const late = await expectCode(insert(follower, 'late', 1000), 'OVERLOADED');
+  expect(late.outcome).toBe('not-applied');
+});
+
 test('an idle or overlong transaction, or one whose client closes, is rolled back and releases the lock', async () => {
   await open();
   const idle = await writing(follower, 'idle');

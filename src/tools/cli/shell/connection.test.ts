@@ -17,7 +17,7 @@ async function openShell(seed: string) {
   await client.execute('CREATE TABLE t (n UNIQUE)');
   const connection = new ShellConnection(client, SETTINGS, {});
   const type = (sql: string) => connection.execute(sql, undefined, true);
-  return { connection, type, stored: () => client.queryColumn('SELECT n FROM t') };
+  return { client, connection, type, stored: () => client.queryColumn('SELECT n FROM t') };
 }
 
 test('dot commands read inside the transaction, and its commit has a log index', async () => {
@@ -27,6 +27,13 @@ test('dot commands read inside the transaction, and its commit has a log index',
   expect([(await connection.query('SELECT n FROM t')).rows, await stored()]).toEqual([[[1]], []]);
   expect((await connection.control({ verb: 'commit' }, undefined)).index).toBeGreaterThan(0);
   expect([connection.isAutocommit, await stored()]).toEqual([true, [1]]);
+});
+
+test('BEGIN is deferred', async () => {
+  const { client, connection } = await openShell('deferred');
+  await connection.control(BEGIN, undefined);
+  expect((await client.statements.list()).statements).toMatchObject([{ mode: 'deferred' }]);
+  await connection.control({ verb: 'rollback' }, undefined);
 });
 
 test('after a failed BEGIN, statements are rejected until ROLLBACK', async () => {
