@@ -12,6 +12,7 @@ import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './con
 import { keepsMajority, majorityRefusal, type PlannedChange } from './members/majority.ts';
 import { UNCONFIRMED, type Waiter } from './members/membership-manager.ts';
 import type { Node } from './node.ts';
+import { transferAfterTransactions } from './transactions/grace.ts';
 
 /** Delay before a request is retried. */
 const RETRY_MS = 50;
@@ -234,10 +235,11 @@ export class Admin {
       return;
     }
     const leftMs = deadline - this.#node.now();
-    const refused = target === null ? 'not-caught-up' : raft.transferLeadership(target);
-    this.#node.replica.wake();
-    if (refused === 'not-caught-up' && leftMs > 2 * RETRY_MS) {
-      // The target may just not have responded recently.
+    const refused =
+      target === null ? 'not-caught-up' : transferAfterTransactions(this.#node.replica, target);
+    const isTemporary = refused === 'not-caught-up' || refused === 'open-transactions';
+    if (isTemporary && leftMs > 2 * RETRY_MS) {
+      // The target may just not have responded recently, and open transactions get some time.
       this.#after(RETRY_MS, () => {
         if (this.#stopped) done(this.#stopped);
         else if (this.#raft.role === 'leader') this.lead({ op: 'transfer', to }, deadline, done);

@@ -82,7 +82,7 @@ export class Node {
   readonly availability: Availability = new Availability(this);
   /** The statements that are running on this node. */
   readonly statements: LocalStatements;
-  /** The read-only transactions that run on this node instead of the leader. */
+  /** The transactions that run on this node instead of the leader. */
   readonly localTransactions: LocalTransactions = new LocalTransactions(this);
   readonly observers: KnownObservers = new KnownObservers();
   /** Null until volatile caches are first used. */

@@ -1,12 +1,14 @@
 /**
- * Graceful shutdown: transfers leadership, drains pending requests and flushes the log. It takes
- * well under a second, unless voters are distant, a final checkpoint is worthwhile or log entries are still being
- * uploaded to a backup.
+ * Graceful shutdown: lets open transactions finish, transfers leadership, drains pending requests and flushes the log.
+ * It takes well under a second, unless a transaction is slow, voters are distant, a final checkpoint is worthwhile or
+ * log entries are still being uploaded to a backup.
  */
 
 import { bestSuccessor } from '../raft/successor.ts';
+import { transactionEnded } from '../wire/transaction-steps.ts';
 import type { Node } from './node.ts';
 import { nodeIdOf } from './reports/role-log.ts';
+import { GRACE_MS } from './transactions/grace.ts';
 
 /** Minimum time between giving up leadership and closing, so that the last responses to peers are sent. */
 const LINGER_MS = 20;
@@ -16,27 +18,54 @@ const POLL_MS = 5;
 
 /** `done` receives any error from closing the log. */
 export function shutdownNode(node: Node, done: (error: Error | null) => void): void {
-  node.shuttingDown = true;
-  node.watchers.changed();
   const close = (): void => node.checkpointer.last(() => end(node, done));
   const finish = (): void => drain(node, () => (node.backups ? node.backups.last(close) : close()));
-  recordLocks(node, () => handOver(node, finish));
+  finishTransactions(node, () => {
+    node.shuttingDown = true;
+    node.watchers.changed();
+    // This returns its loans while it can still reach the leader.
+    node.localTransactions.close(transactionEnded('the node that runs it is shutting down'));
+    recordLocks(node, () => transfer(node, finish));
+  });
 }
 
-/** Lets the drivers keep their write locks under the next leader. */
-function recordLocks(node: Node, next: () => void): void {
-  const { clock, timers } = node.options.platform;
-  const until = clock.monotonicMs() + DRAIN_MS + 3 * node.timeouts.quorumRttMs;
+/** The first part of a shutdown, during which the node still serves. Calls `next` once. */
+export function handOver(node: Node, next: () => void): void {
+  finishTransactions(node, () => transfer(node, next));
+}
+
+/** First waits for the transactions of this node's own clients, which cannot move, and then for the others of a leader. */
+function finishTransactions(node: Node, next: () => void): void {
+  if (node.handOverDeadline !== undefined) {
+    next();
+    return;
+  }
+  const { replica } = node;
+  const isGateIdle = (): boolean =>
+    replica.raft.role !== 'leader' || replica.proposals.openGate().pause();
+  waitUntil(node, node.localTransactions.watchOpen(), GRACE_MS, () =>
+    waitUntil(node, isGateIdle, GRACE_MS, next),
+  );
+}
+
+/** Calls `next` when `isDone`, after `maxMs`, or when the node has stopped. */
+function waitUntil(node: Node, isDone: () => boolean, maxMs: number, next: () => void): void {
+  const until = node.now() + maxMs;
   const poll = (): void => {
-    const { proposals, stopped } = node.replica;
-    if (stopped || proposals.gate?.recordLocks() !== false || clock.monotonicMs() >= until) next();
-    else timers.after(POLL_MS, poll);
+    if (node.replica.stopped || isDone() || node.now() >= until) next();
+    else node.options.platform.timers.after(POLL_MS, poll);
   };
   poll();
 }
 
+/** Lets the drivers keep their write locks under the next leader. */
+function recordLocks(node: Node, next: () => void): void {
+  const areRecorded = (): boolean => node.replica.proposals.gate?.recordLocks() !== false;
+  waitUntil(node, areRecorded, DRAIN_MS + 3 * node.timeouts.quorumRttMs, next);
+}
+
 /** Transfers leadership, if this node leads and another voter is connected. Calls `next` once. */
-export function handOver(node: Node, next: () => void): void {
+function transfer(node: Node, next: () => void): void {
   const { platform, logger } = node.options;
   // One deadline covers all calls, so that a slow successor cannot delay the shutdown repeatedly.
   node.handOverDeadline ??= platform.clock.monotonicMs() + node.timeouts.requestMs / 2;

@@ -43,6 +43,29 @@ export function decodeLockGrant([result]: readonly StatementResult[]): LockGrant
   return { maxIdleMs: result?.rowsAffected ?? 0, isExclusive: result?.lastInsertRowid === 1 };
 }
 
+/** The response to a node that borrows the write lock. */
+export interface LoanGrant {
+  /** The leader's date. */
+  readonly wall: number;
+}
+
+export function encodeLoanGrant({ wall }: LoanGrant): StatementResult[] {
+  return [{ rowsAffected: 0, lastInsertRowid: wall }];
+}
+
+export function decodeLoanGrant([result]: readonly StatementResult[]): LoanGrant {
+  return { wall: Number(result!.lastInsertRowid) };
+}
+
+/** The response to the keep-alive of a loan has the number of writes and transactions that wait for it. */
+export function encodeWaiting(count: number): StatementResult[] {
+  return [{ rowsAffected: count, lastInsertRowid: 0 }];
+}
+
+export function decodeWaiting([result]: readonly StatementResult[]): number {
+  return result?.rowsAffected ?? 0;
+}
+
 /** The first id of a block that was reserved from a sequence. */
 export function encodeReservation(first: bigint): StatementResult {
   const isSafe = first <= Number.MAX_SAFE_INTEGER;

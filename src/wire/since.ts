@@ -177,6 +177,8 @@ export const soundReplacements = 8;
 export const fencedWrites = 8;
 /** The commit of an interactive transaction can publish, and change caches and counters (`commit-calls.ts`). */
 export const commitCalls = 8;
+/** A node runs the transactions of its embedded clients, borrows the write lock, and forwards their transcripts. */
+export const localTransactions = 8;
 /** An action reads only the rows of its group and its caller, unless it names the table in `reads` or `unfenced`. */
 export const fencedReads = 8;
 /** `last_insert_rowid()`, `changes()` and `total_changes()` fail until their command has written. */

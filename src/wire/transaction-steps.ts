@@ -29,6 +29,9 @@ const ACTIONS = [
   'commit',
   'rollback',
   'call',
+  // Only nodes send these two (`node/transactions/borrower.ts`).
+  'borrow',
+  'forward',
 ] as const;
 
 /** Set in the byte of the action if `Step.subject` follows it. */
@@ -72,7 +75,7 @@ export const FLAG_SHORT_WAIT = 64;
  * begin it asks whether every node supports that, which the leader confirms with one empty result.
  */
 export const FLAG_PIPELINED = 8;
-/** Flag of a begin: the client sends all steps to the same node, which may run a read-only transaction itself. */
+/** Flag of a begin: the client sends all steps to the same node, which may run the transaction itself. */
 export const FLAG_STICKY = 16;
 /**
  * Flag of a deferred or immediate begin without `FLAG_LOCK_ONLY`: the client stated no mode, so its token may choose one.
@@ -93,6 +96,10 @@ export const FLAG_KEEP_ALIVE = 128;
  * count towards the node's `transactionMs`.
  */
 export const FLAG_WORKING = 32;
+/** Flag of a `forward`: the transcript must go straight to a trial. */
+export const FLAG_LONG = 1;
+/** Flag of a `forward`: the transcript has only reads, and needs no log entry while its loan has the lock. */
+export const FLAG_NO_WRITES = 2;
 /** The number of steps of one transaction that may be in flight. */
 export const PIPELINE_MAX = 32;
 
@@ -115,8 +122,10 @@ export interface Step {
   readonly lock?: HeldLock | undefined;
   /** From `encodeStatement`. In a `call`, a module operation for the commit, from `writeStatement`. */
   readonly statement?: Uint8Array | undefined;
-  /** In the commit of `FLAG_LOCK_ONLY`: the `connection` or `pages` operation that is logged instead of a transcript. */
+  /** In the commit of `FLAG_LOCK_ONLY`: the `connection` or `pages` operation that is logged instead of a transcript. In a `forward`: a transcript, or the reservation of ids. */
   readonly operation?: Uint8Array | undefined;
+  /** In a `forward`: the index of the transaction's snapshot, and the times of its first statement and its commit. */
+  readonly ran?: { readonly index: number; readonly from: number; readonly until: number };
 }
 
 /** The action and flags that begin a transaction in `mode`, or in the default mode of the caller's token. */
@@ -128,6 +137,17 @@ export function beginOf(
   if (mode === undefined) return { action: defaultMode, flags: flags | FLAG_NO_MODE };
   if (mode !== 'concurrent') return { action: mode, flags };
   return { action: 'deferred', flags: flags | FLAG_CONCURRENT };
+}
+
+/** Whether a client's step begins a transaction. */
+export function isBegin({ action }: Step): boolean {
+  return action === 'deferred' || action === 'immediate' || action === 'readonly';
+}
+
+/** Whether an encoded step is one that no client may send. Throws `BAD_REQUEST`. */
+export function isOfBorrower(bytes: Uint8Array): boolean {
+  const { action } = decodeStep(bytes);
+  return action === 'borrow' || action === 'forward';
 }
 
 /** Sets `FLAG_DISTANT` in an encoded step, if it is a begin. */
@@ -183,6 +203,8 @@ export function writeStep(out: ByteWriter, code: number, step: Step): void {
   out.uint(step.ticket);
   out.uint(step.number);
   out.u8(step.flags);
+  if (step.ran)
+    for (const field of [step.ran.index, step.ran.from, step.ran.until]) out.uint(field);
   if (step.statement) out.raw(step.statement);
   else if (step.operation) out.raw(step.operation);
 }
@@ -192,7 +214,10 @@ export function decodeStep(bytes: Uint8Array): Step {
   const input = new ByteReader(bytes, 1);
   const head = input.u8();
   const action = ACTIONS[head & ~(HAS_SUBJECT | HAS_LOCK)];
-  if (action === undefined || (bytes[0] !== STEP_CODE && action !== 'commit'))
+  if (
+    action === undefined ||
+    (bytes[0] !== STEP_CODE && action !== 'commit' && action !== 'forward')
+  )
     throw malformed('step of a transaction');
   const subject = head & HAS_SUBJECT ? input.text() : undefined;
   const lock = head & HAS_LOCK ? HELD_LOCK.read(input) : undefined;
@@ -201,6 +226,10 @@ export function decodeStep(bytes: Uint8Array): Step {
   const ticket = input.uint();
   const number = input.uint();
   const flags = input.u8();
+  if (action === 'forward') {
+    const ran = { index: input.uint(), from: input.uint(), until: input.uint() };
+    return { action, id, ticket, number, flags, ran, operation: input.raw(input.remaining) };
+  }
   const hasStatement = action === 'statement' || action === 'script' || action === 'call';
   const statement = hasStatement ? input.raw(input.remaining) : undefined;
   const code = bytes[input.at];
@@ -243,16 +272,16 @@ export function ownedStep(
   subject?: string,
 ): Uint8Array {
   const step = decodeStep(bytes);
-  const isBegin = step.action === 'deferred' || step.action === 'immediate';
-  const hasNoMode = isBegin && step.flags & FLAG_NO_MODE && !isLockOnly(step.action, step.flags);
+  const mayLock = step.action === 'deferred' || step.action === 'immediate';
+  const hasNoMode = mayLock && step.flags & FLAG_NO_MODE && !isLockOnly(step.action, step.flags);
   if (hasNoMode && tokenMode) Object.assign(step, beginOf(tokenMode, step.flags & ~FLAG_NO_MODE));
   const out = new ByteWriter(bytes.length + 3 * owner.length + 256);
   writeStep(out, mayWrite && bytes[0] === COMMIT_CODE ? COMMIT_CODE : STEP_CODE, {
     ...step,
     flags: step.flags | (isBrief ? FLAG_BRIEF : 0),
-    action: isBegin && !mayWrite ? 'readonly' : step.action,
+    action: mayLock && !mayWrite ? 'readonly' : step.action,
     id: `${owner.length} ${owner}${step.id}`,
-    subject: isBegin ? subject : undefined,
+    subject: mayLock ? subject : undefined,
   });
   return out.view();
 }

@@ -44,6 +44,7 @@ import {
   finishFrame,
   restOfFrame,
 } from '../../wire/stream/stream.ts';
+import { isOfBorrower } from '../../wire/transaction-steps.ts';
 import { startCall, usesDatabase } from './calls.ts';
 import type {
   ConnectedClient,
@@ -251,6 +252,8 @@ export class Requests implements OpenRequests {
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (operation[0] === Op.evictSession) throw malformed('evictions are for nodes only');
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
+    if (isStep(operation[0]) && isOfBorrower(operation))
+      throw malformed('loans are for nodes only');
     // The API secret's service has no guard.
     if (isUserWrite(operation[0])) this.context.caller?.needs('sync', 'action');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');

@@ -9,14 +9,15 @@ import { silentLogger } from '../../platform/logger.ts';
 import { createVirtualWorld, type VirtualWorld } from '../../tools/simulator/virtual/world.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import { createTokenVerifier } from '../../wire/access/token-verifier.ts';
-import { ByteReader } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { Role } from '../../wire/module-operation.ts';
-import { Op } from '../../wire/operation.ts';
+import { Op, STEP_CODE } from '../../wire/operation.ts';
 import { type CommandOutcome, readError, readOutcome } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { NONCE_BYTES, writeHello } from '../../wire/stream/handshake.ts';
 import { writeCall, writeWriteHeader } from '../../wire/stream/requests.ts';
 import { type FrameType, FrameWriter, readFrames } from '../../wire/stream/stream.ts';
+import { writeStep } from '../../wire/transaction-steps.ts';
 import type { StreamServer } from './contract.ts';
 import { createFeedStream } from './feed.ts';
 import type { StreamLimits } from './limits.ts';
@@ -320,6 +321,22 @@ describe('stream server', () => {
     peer.frame(StreamFrame.ping, 0);
     world.run(1);
     expect(peer.closedWith).not.toBeNull();
+  });
+
+  test('the steps of a node that borrows the write lock are refused', () => {
+    const peer = greeted(serve());
+    const ran = { index: 0, from: 0, until: 0 };
+    const steps = [{ action: 'borrow' }, { action: 'forward', ran, operation: OPERATION }] as const;
+    peer.say((frames) => {
+      for (const [at, step] of steps.entries()) {
+        const out = new ByteWriter();
+        writeStep(out, STEP_CODE, { id: 'a', ticket: 0, number: 1, flags: 0, ...step });
+        writeFrame(frames, at + 1, out.view());
+      }
+    });
+    world.run(1);
+    const refusal = expect.stringContaining('loans are for nodes only');
+    expect(peer.errors().map(({ error }) => error.message)).toEqual([refusal, refusal]);
   });
 
   test('an invalid request fails alone, and the others continue', () => {

@@ -347,7 +347,7 @@ function isUnknown(response: StepResponse | QuorliteError): boolean {
 export function handleOver(service: Pick<NodeService, 'write'>): TransactionHandle {
   const handle = new TransactionHandle(
     (operation, limits, done, code) =>
-      service.write({ operation, code, ...deadlineOf(limits) }, done),
+      service.write({ operation, code, isRemote: true, ...deadlineOf(limits) }, done),
     bytesToHex(fillRandom(new Uint8Array(12))),
   );
   handle.isSticky = true;

@@ -8,6 +8,7 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { Node } from '../node.ts';
 import type { TransferWatch } from '../peers/transfer-watch.ts';
 import { nodeIdOf } from '../reports/role-log.ts';
+import { transferAfterTransactions } from '../transactions/grace.ts';
 
 /** Election timeouts for which a preferred voter must be healthy. */
 const HEALTHY_ELECTIONS = 10;
@@ -54,7 +55,7 @@ export class LeaderPriority {
     if (now - this.#attemptedAt > FORGET_ELECTIONS * timing.electionMs) this.#attempts = 0;
     const target = preferred.find((one) => this.#isDue(one, now))?.replica;
     if (target === undefined) return;
-    if (replica.withRaft((raft) => raft.transferLeadership(target)) !== null) return;
+    if (transferAfterTransactions(replica, target) !== null) return;
     this.#attempts++;
     this.#attemptedAt = now;
     this.reset();
@@ -79,7 +80,7 @@ export class LeaderPriority {
     if (replica.areWritesDelayed || raft.membership.outgoing.length > 0) return false;
     const elections = backoff([HEALTHY_ELECTIONS, MAX_HEALTHY_ELECTIONS], this.#attempts + 1);
     let waitMs = elections * timing.electionMs;
-    // A transfer aborts open transactions, so it waits a while for a moment without any.
+    // A transfer aborts slow transactions, so it waits a while for a moment without any.
     const [transaction] = proposals.gate?.running() ?? [];
     if (transaction !== undefined) waitMs += options.limits.transactionMs;
     return (

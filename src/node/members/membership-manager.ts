@@ -13,6 +13,7 @@ import { type MemberChange, type MemberInfo, onlyVoter } from '../../wire/member
 import type { MemberRequest } from '../contract.ts';
 import type { Node } from '../node.ts';
 import { cannotTake } from '../snapshots/cannot-take.ts';
+import { transferAfterTransactions } from '../transactions/grace.ts';
 import { levelRefusal } from './feature-levels.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './majority.ts';
 import { databasesRefusal } from './single-database.ts';
@@ -197,8 +198,7 @@ export class MembershipManager {
   /** Starts a leadership transfer once a successor is ready. The callers then retry on it. */
   #handOver(tasks: Map<ReplicaId, Task>, task: Task): void {
     const target = bestSuccessor(this.#raft);
-    if (target === null || this.#raft.transferLeadership(target) !== null) return;
-    this.#node.replica.wake();
+    if (target === null || transferAfterTransactions(this.#node.replica, target) !== null) return;
     end(
       tasks,
       task,

@@ -55,7 +55,10 @@ export class DiskGuard {
     const at = this.#node.now();
     const index = replica.raft.lastIndex;
     const isWriting =
-      index !== this.#measured.index || replica.applying || replica.isExecutingLongWrite;
+      index !== this.#measured.index ||
+      replica.applying ||
+      replica.isExecutingLongWrite ||
+      this.#node.localTransactions.gate?.hasLongWrite;
     if (!isWriting && at - this.#measured.at < IDLE_MS) return;
     this.#measured = { at, index };
     const { minFreeBytes } = options.limits;
@@ -63,10 +66,10 @@ export class DiskGuard {
     this.#update(free === null ? Number.POSITIVE_INFINITY : free - minFreeBytes);
     // Old page versions go to the scratch file, and must not use up the reserve.
     if (this.isFull) replica.stateMachine.main.expireSnapshots(minFreeBytes / 4);
+    this.#watchTrial();
     const isLeader = replica.raft.role === 'leader';
     if (isLeader) {
       this.isPaused = false;
-      this.#watchTrial();
       if (this.isFull && !replica.isExecutingLongWrite) this.#transferLeadership();
     } else if (this.isCritical && (replica.isExecutingLongWrite || replica.isApplyStalled)) {
       // The apply thread may have to wait for space.
@@ -186,8 +189,8 @@ export class DiskGuard {
 
   /** Cancels a long write before its pages fill this disk, or would fill those of the majority. */
   #watchTrial(): void {
-    const { proposals } = this.#node.replica;
-    const id = proposals.longWrite?.id;
+    const { replica, localTransactions } = this.#node;
+    const id = (replica.proposals.longWrite ?? localTransactions.gate?.longWrite)?.id;
     if (id === undefined) {
       this.#trial = null;
       return;
@@ -204,7 +207,7 @@ export class DiskGuard {
       'the write was stopped because it would fill the disk (limit minFreeBytes); it was not applied',
       'free up space or enlarge the disk, or change fewer rows per statement',
     );
-    proposals.cancelLongWrite(id, error);
+    if (!replica.proposals.cancelLongWrite(id, error)) localTransactions.gate?.cancel(id, error);
   }
 
   #transferLeadership(): void {

@@ -35,3 +35,10 @@ export function encodeCommit(commit: Commit, replica: Host['replica']): Uint8Arr
   const { seed, transcript, fence, calls } = transaction;
   return encodeTranscript(seed, transcript, isSlow, flags, fence, calls);
 }
+
+/** For a transaction that has run on another node than the leader, which decides whether it was overtaken. */
+export function encodeForwarded({ transaction, isSlow, takesAnyIds }: Commit): Uint8Array {
+  const { seed, transcript, fence, calls, budget } = transaction;
+  const flags = takesAnyIds ? FLAG_ANY_ID : 0;
+  return encodeTranscript(seed, transcript, isSlow || budget.slow, flags, fence, calls);
+}

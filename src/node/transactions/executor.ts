@@ -9,10 +9,13 @@ import type { DatabaseId } from '../../wire/databases.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { isLeaderChange } from '../writes/write-errors.ts';
+import type { SqlOrder } from '../writes/write-queues.ts';
+import type { Borrower } from './borrower.ts';
 import { type Commit, restamp } from './commit.ts';
 import type { ActiveDatabase, Holder, Request, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
 import { IdBlocks } from './id-blocks.ts';
+import type { Loan } from './loan.ts';
 import { recordLock } from './lock-records.ts';
 import { LongWrites, nameOf, overWriteSteps } from './long-writes.ts';
 import { type Effect, type Input, Transitions } from './transitions.ts';
@@ -25,12 +28,21 @@ const HELD_POLL_MS = 50;
 
 export type Confirmed = (error: QuorliteError | null) => void;
 
+/** What a gate for `LocalTransactions` needs. */
+export interface Local {
+  readonly borrower: Borrower;
+  /** Whether transactions should begin on the leader for now. */
+  isBehind(): boolean;
+  /** Calls `done` when this node knows of every revocation so far. The leader applies them first. */
+  confirmTokens(done: Confirmed): void;
+}
+
 export interface ExecutorHooks {
   /** `why` is null if the client finished it. */
   ended(holder: Holder, why: QuorliteError | null): void;
   propose(request: Request, commit: Commit): void;
-  /** Calls `done` when this node knows of every revocation so far. Absent on the leader, which applies them first. */
-  readonly confirmTokens?: ((done: Confirmed) => void) | undefined;
+  /** Absent in the leader's gate. */
+  readonly local?: Local | undefined;
 }
 
 export class Executor {
@@ -43,7 +55,7 @@ export class Executor {
   readonly #reading: Views;
   readonly #ids: IdBlocks;
   /** Every entry committed by earlier leaders is at or before this index. */
-  readonly #floor: number;
+  readonly floor: number;
 
   constructor(host: Host, hooks: ExecutorHooks) {
     const { options, replica } = host;
@@ -52,15 +64,16 @@ export class Executor {
     this.#hooks = hooks;
     this.#writing = new Views(options, engine);
     this.#reading = new Views(options, engine);
-    this.#ids = new IdBlocks(host);
-    this.#floor = replica.raft.lastIndex;
+    this.#ids = new IdBlocks(host, hooks.local?.borrower);
+    this.floor = replica.raft.lastIndex;
     this.turns = new Turns({
       now: () => host.now(),
       endTurn: (transaction) => this.send(transaction, { type: 'endTurn' }),
     });
     this.#transitions = new Transitions({
       limits: options.limits,
-      mustConfirmTokens: hooks.confirmTokens !== undefined,
+      isLocal: hooks.local !== undefined,
+      wall: () => replica.proposals.wall(),
       hasLongWrites: () => engine().capabilities.stepLimit,
       isShuttingDown: () => host.shuttingDown,
       turnOf: (transaction, statement) => this.turns.admit(transaction, statement),
@@ -146,7 +159,7 @@ export class Executor {
         database.lock.release(holder, effect.snapshot, effect.isCurrent);
         break;
       case 'confirmToken':
-        this.#hooks.confirmTokens!((error) => {
+        this.#hooks.local!.confirmTokens((error) => {
           const why = error ? transactionEnded(error.message) : this.tokenError(holder.scope);
           this.send(holder, why ? { type: 'end', why } : { type: 'tokenConfirmed' });
         });
@@ -155,7 +168,7 @@ export class Executor {
         this.#takeSnapshot(holder);
         break;
       case 'restamp':
-        restamp(effect.transaction, proposals.wall());
+        restamp(effect.transaction, this.#wall(effect.transaction));
         break;
       case 'run':
         this.#run(effect.transaction);
@@ -172,7 +185,7 @@ export class Executor {
     }
   }
 
-  /** A quorum confirms the snapshot now for a read-only transaction, and at commit for others. */
+  /** A quorum confirms the snapshot now for a read-only or local transaction, and at commit for others. */
   #takeSnapshot(holder: Holder): void {
     const { applyWaiters, raft } = this.#host.replica;
     const take = (): void =>
@@ -180,7 +193,8 @@ export class Executor {
         if (holder.machine.awaitsIndexCheck) this.#whenReleased(holder, take);
         else this.send(holder, { type: 'snapshotTaken', snapshot: snapshotOf(holder.machine) });
       });
-    if (holder.mode !== 'readonly') applyWaiters.wait(Math.max(this.#floor, raft.commit), take);
+    const isConfirmedNow = holder.mode === 'readonly' || this.#hooks.local !== undefined;
+    if (!isConfirmedNow) applyWaiters.wait(Math.max(this.floor, raft.commit), take);
     else
       this.#whenFresh((error) =>
         error ? this.end(holder, transactionEnded(error.message)) : take(),
@@ -202,19 +216,20 @@ export class Executor {
       this.end(transaction, transactionEnded('the SQL engine changed'));
       return;
     }
-    const { replica, options } = this.#host;
     const { statement } = must(transaction.work);
     // Take the time now: the statement may have waited for the lock, after writes with later timestamps.
-    // A read-only transaction may run on a follower.
-    statement.wall =
-      replica.proposals.elapsed() === undefined
-        ? Math.max(transaction.machine.wall, Math.floor(options.platform.clock.wallMs()))
-        : replica.proposals.wall();
+    statement.wall = this.#wall(transaction, transaction.transcript.at(-1)?.wall);
     this.#ids.run(this.#viewsOf(transaction), transaction, statement, (result) => {
       if (result.type === 'ended')
         result = { ...result, answer: withHint(transaction, result.answer) };
       this.send(transaction, { type: 'ran', result });
     });
+  }
+
+  /** The leader's date never decreases by itself, so only a borrower needs `atLeast`. */
+  #wall(transaction: Transaction, atLeast?: number): number {
+    const { local } = this.#hooks;
+    return local?.borrower.wall(transaction, atLeast) ?? this.#host.replica.proposals.wall();
   }
 
   #leaveView(transaction: Transaction): void {
@@ -238,7 +253,12 @@ export class Executor {
     return transaction.holdsLock ? this.#writing : this.#reading;
   }
 
-  #granted(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void {
+  #granted(
+    holder: Holder,
+    inherited: Snapshot | null,
+    hasWaited: boolean,
+    loan: Loan | undefined,
+  ): void {
     if (holder.machine.awaitsIndexCheck) {
       // The rebuild of an index needs the lock.
       const { lock } = holder.database;
@@ -246,7 +266,7 @@ export class Executor {
       this.#whenReleased(holder, () => lock.acquire(holder));
       return;
     }
-    const snapshot = inherited ?? snapshotOf(holder.machine);
+    const snapshot = inherited ?? snapshotOf(holder.machine, loan);
     // A fast chain goes into one entry. Otherwise the next holder starts in a new event-loop tick, because a thousand
     // transactions may finish together.
     const mustYield = hasWaited && inherited === null;
@@ -305,17 +325,45 @@ export class Executor {
     if (database !== undefined) return database;
     const { proposals } = this.#host.replica;
     const { sqlOrder } = proposals.queues.of(id);
-    const lock = new WriteLock<Holder>({
-      enqueue: (write) => proposals.enqueue(write),
-      sqlWrites: () => sqlOrder.count,
-      whenDrained: (run) => this.#whenDrained(id, run),
-      betweenEntries,
-      granted: (holder, inherited, hasWaited) => this.#granted(holder, inherited, hasWaited),
-    });
+    const { local } = this.#hooks;
+    const lock = local ? this.#borrowedLock(id, local.borrower) : this.#ownLock(id, sqlOrder);
     const long = new LongWrites(this.#host, machine, lock);
     database = { lock, long, sqlOrder, holders: 0, stalledAt: 0 };
     this.databases.set(id, database);
     return database;
+  }
+
+  #ownLock(id: DatabaseId, sqlOrder: SqlOrder): WriteLock<Holder> {
+    return new WriteLock<Holder>({
+      enqueue: (write) => this.#host.replica.proposals.enqueue(write),
+      sqlWrites: () => sqlOrder.count,
+      whenDrained: (run) => this.#whenDrained(id, run),
+      betweenEntries,
+      granted: (holder, inherited, hasWaited) =>
+        this.#granted(holder, inherited, hasWaited, undefined),
+    });
+  }
+
+  /** Only transactions wait in its queue. Other writes wait on the leader. */
+  #borrowedLock(id: DatabaseId, borrower: Borrower): WriteLock<Holder> {
+    const { proposals } = this.#host.replica;
+    let newest: Loan | undefined;
+    const lock = new WriteLock<Holder>({
+      enqueue: (write) => proposals.route(write),
+      sqlWrites: () => proposals.submittedSql,
+      whenDrained: (run) => {
+        const granted = (loan: Loan): void => {
+          newest = loan;
+          run();
+        };
+        borrower.borrow(id, granted, (error) => this.end(must(lock.holder), error));
+      },
+      chainEnded: () => borrower.giveBack(id),
+      betweenEntries,
+      granted: (holder, inherited, hasWaited) =>
+        this.#granted(holder, inherited, hasWaited, newest),
+    });
+    return lock;
   }
 
   /** Frees the state of idle databases, and the views and threads that were last used before the time `before`. */
@@ -342,7 +390,7 @@ function hasOutdatedIndexes({ snapshot, machine }: Transaction): boolean {
 }
 
 /** Must be called between two entries. The caller closes `pages`. */
-function snapshotOf(machine: StateMachine): Snapshot {
+function snapshotOf(machine: StateMachine, loan?: Loan): Snapshot {
   return {
     pages: machine.scratch('expirable'),
     index: machine.applied.index,
@@ -351,6 +399,7 @@ function snapshotOf(machine: StateMachine): Snapshot {
     settings: machine.settings() as ClusterSettings,
     level: machine.level,
     ahead: 0,
+    loan,
   };
 }
 

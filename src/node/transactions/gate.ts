@@ -6,10 +6,11 @@
  */
 
 import type { TimerHandle } from '../../platform/contract.ts';
-import { LOST_TRANSCRIPT } from '../../state-machine/interactive/transcript.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { fitsShare } from '../../util/shares.ts';
-import { type Command, decodeCommand } from '../../wire/command.ts';
+import { decodeCommand } from '../../wire/command.ts';
+import { encodeWaiting } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { lockUnsupported } from '../../wire/held-lock.ts';
 import { COMMIT_CODE, isStep, runsSql, STEP_CODE } from '../../wire/operation.ts';
@@ -19,7 +20,6 @@ import {
   FLAG_EXCLUSIVE,
   FLAG_KEEP_ALIVE,
   FLAG_PIPELINED,
-  FLAG_SHORT_WAIT,
   FLAG_WORKING,
   isLockOnly,
   type Step,
@@ -29,15 +29,15 @@ import { machineOf } from '../in-database.ts';
 import { overloaded } from '../overloaded.ts';
 import { ADMIN, Claim } from '../pools.ts';
 import type { Running } from '../statements-contract.ts';
-import { encodeCommand } from '../writes/encode-command.ts';
 import {
   commandBytes,
   type LongWrite,
   type PendingWrite,
   type WriteGate,
 } from '../writes/pending-write.ts';
-import { type Commit, encodeCommit } from './commit.ts';
-import { Executor, type ExecutorHooks } from './executor.ts';
+import { Commits } from './commits.ts';
+import { Executor, type ExecutorHooks, type Local } from './executor.ts';
+import { GRACE_MS } from './grace.ts';
 import {
   type ActiveDatabase,
   type Holder,
@@ -46,6 +46,7 @@ import {
   type Request,
   restoredLock,
 } from './holder.ts';
+import { keyOf, ownerOf } from './holder-keys.ts';
 import { type Host, isLoneObject } from './host.ts';
 import { forgetLock, lockRecords } from './lock-records.ts';
 import { Reports } from './reports.ts';
@@ -64,26 +65,12 @@ const SLICE_MS = 5;
  * lets it commit first, by delaying the other drivers for this long after its own first commit.
  */
 const SUCCESSION_MS = 300;
-/** See `FLAG_SHORT_WAIT`. */
-const SHORT_WAIT_MS = 500;
 /** How often a driver's step checks whether the recorded locks are known. */
 const RESTORE_POLL_MS = 10;
 /** A driver's operation of this size is subject to backpressure, which it checks at this interval. */
 const BULK = { bytes: 1024 * 1024, pollMs: 5 } as const;
 
-/** A commit whose transcript or operation is being proposed. */
-interface Proposal {
-  /** The command that the client sent. */
-  readonly original: Uint8Array;
-  /** Null for a driver's operation, or if the transaction was lost. */
-  readonly commit: Commit | null;
-  /** The value of `SqlOrder.count` while this is the newest SQL write. */
-  readonly ordinal?: number;
-  /** When a driver's operation stops waiting for another holder. */
-  readonly waitsUntil?: number;
-}
-
-export interface GateHooks extends Pick<ExecutorHooks, 'confirmTokens'> {
+export interface GateHooks extends Pick<ExecutorHooks, 'local'> {
   /** Must close the gate. */
   unused(): void;
   /** See `Checkpointer.admitsBulkWrite`. */
@@ -98,7 +85,8 @@ export class TransactionGate implements WriteGate {
   readonly #reports: Reports;
   readonly #holders = new Map<string, Holder>();
   readonly #ends = new Map<string, { ticket: number; why: QuorliteError | null }>();
-  readonly #commits = new Map<PendingWrite, Proposal>();
+  readonly #local: Local | undefined;
+  readonly #commits: Commits;
   /** The databases that may have a long write before the next check. Every message to a follower asks for those. */
   readonly #suspects = new Set<ActiveDatabase>();
   #timer: TimerHandle;
@@ -107,20 +95,28 @@ export class TransactionGate implements WriteGate {
   #sliceStart: number | null = null;
   /** Whether the records of earlier leaders may have a lock that is not restored yet. */
   #mayLackLocks: boolean;
+  /** Set before a leadership transfer. `parked` are the steps of the transactions that wait for the next leader. */
+  #pause: { readonly since: number; until: number; readonly parked: PendingWrite[] } | null = null;
   #isClosed = false;
 
-  constructor(host: Host, { unused, confirmTokens, admitsBulkWrite = () => true }: GateHooks) {
+  constructor(host: Host, { unused, local, admitsBulkWrite = () => true }: GateHooks) {
     this.#host = host;
     this.#unused = unused;
     this.#admitsBulkWrite = admitsBulkWrite;
-    this.#mayLackLocks = confirmTokens === undefined;
+    this.#local = local;
+    this.#mayLackLocks = local === undefined;
     this.#executor = new Executor(host, {
       ended: (holder, why) => {
         this.#forget(holder);
         this.#ended(holder.id, holder.ticket, why);
       },
-      propose: (request, commit) => this.#propose(request, commit),
-      confirmTokens,
+      propose: (request, commit) =>
+        local ? local.borrower.forward(request, commit) : this.#commits.propose(request, commit),
+      local,
+    });
+    this.#commits = new Commits(host, this.#executor, (database, write) => {
+      this.#suspects.add(database);
+      database.long.add(write);
     });
     this.#reports = new Reports(host, (holder, why) => this.#executor.end(holder, why));
     this.#usedAt = host.now();
@@ -138,7 +134,12 @@ export class TransactionGate implements WriteGate {
 
   get hasLongWrite(): boolean {
     for (const database of this.#suspects)
-      if (database.long.isActive || this.#reports.longStatement(database) !== null) return true;
+      if (
+        database.long.isActive ||
+        hasWorkingLoan(database) ||
+        this.#reports.longStatement(database) !== null
+      )
+        return true;
     return false;
   }
 
@@ -147,7 +148,11 @@ export class TransactionGate implements WriteGate {
   }
 
   running(): Iterable<Running> {
-    return this.#reports.running(this.#holders.values(), this.#databases);
+    return this.#reports.running(
+      this.#holders.values(),
+      this.#databases,
+      this.#local !== undefined,
+    );
   }
 
   holds(code: number, database: DatabaseId): boolean {
@@ -158,10 +163,13 @@ export class TransactionGate implements WriteGate {
     return this.#executor.databases.has(database);
   }
 
-  /** What this gate knows of a transaction. */
-  stateOf(database: DatabaseId, id: string): 'open' | 'ended' | undefined {
-    const key = keyOf(database, id);
+  stateOf(key: string): 'open' | 'ended' | undefined {
     return this.#holders.has(key) ? 'open' : this.#ends.has(key) ? 'ended' : undefined;
+  }
+
+  /** Whether it has ended with an error, and therefore without a commit. */
+  wasAborted(key: string): boolean {
+    return Boolean(this.#ends.get(key)?.why);
   }
 
   take(write: PendingWrite): void {
@@ -175,7 +183,9 @@ export class TransactionGate implements WriteGate {
     else {
       try {
         const step = decodeStep(command.body);
-        this.#step({ write, command, step: { ...step, id: keyOf(write.database, step.id) } });
+        const request = { write, command, step: { ...step, id: keyOf(write.database, step.id) } };
+        if (step.action === 'forward') this.#forwarded(request);
+        else this.#step(request);
       } catch (error) {
         this.#executor.conclude(write, asQuorliteError(error, 'not-applied'));
       }
@@ -216,10 +226,16 @@ export class TransactionGate implements WriteGate {
     if (holder) holder.steps.origin = write.origin;
     if (flags & FLAG_KEEP_ALIVE) {
       if (holder) executor.send(holder, { type: flags & FLAG_WORKING ? 'working' : 'heard' });
-      proposals.answer(write, outcomeOf(holder, []));
+      const isLoan = holder?.kind === 'lock' && holder.isLoan;
+      if (isLoan) this.#suspects.add(holder.database);
+      const results = isLoan
+        ? encodeWaiting(holder.database.lock.waiting + holder.database.long.waiting)
+        : [];
+      proposals.answer(write, outcomeOf(holder, results));
       return;
     }
-    if (operation && (holder || !(flags & FLAG_EXCLUSIVE))) this.#putOperation(request, operation);
+    if (operation && (holder || !(flags & FLAG_EXCLUSIVE)))
+      this.#commits.putOperation(request, operation);
     if (action === 'rollback') {
       // The begin may still be pending, or arrive later.
       if (named) executor.end(named, null);
@@ -232,7 +248,33 @@ export class TransactionGate implements WriteGate {
       const isEarly = mayLackTicket && !this.#ends.has(id);
       proposals.answer(write, outcomeOf(undefined, isEarly ? [] : (this.#why(step) ?? gone())));
     } else if (named) executor.send(named, { type: 'step', request });
+    else if (this.#pause && !isLockOnly(action, flags)) this.#pause.parked.push(write);
     else this.#begin(request);
+  }
+
+  /** A step with what another node wants in the log. */
+  #forwarded(request: Request): void {
+    const { write, step } = request;
+    const machine = this.#machineOf(write);
+    if (machine === undefined) return;
+    const holder = this.#holders.get(step.id);
+    const isLent = holder?.kind === 'lock' && holder.isLoan && holder.ticket === step.ticket;
+    if (isLent) this.#executor.send(holder, { type: 'heard' });
+    this.#commits.forwarded(request, this.#executor.activate(machine), isLent ? holder : undefined);
+  }
+
+  /** Returns undefined if this node does not have the database of a step. The step then fails, or is routed again. */
+  #machineOf(write: PendingWrite): StateMachine | undefined {
+    const { replica } = this.#host;
+    const machine = replica.stateMachine.databases.get(write.database);
+    if (machine !== undefined) return machine;
+    // The node that accepted the step may have applied the creation of its database before this one.
+    this.#executor.whenConfirmed((error) => {
+      const { databases } = replica.stateMachine;
+      if (databases.get(write.database)) replica.proposals.route(write);
+      else this.#executor.conclude(write, error ?? databases.absence(write.database));
+    });
+    return undefined;
   }
 
   /** A new leader delays the steps of drivers until it knows who holds the lock. Large ones also wait for checkpoints. */
@@ -292,18 +334,9 @@ export class TransactionGate implements WriteGate {
   #begin(request: Request): void {
     const { write, step } = request;
     const { limits, platform } = this.#host.options;
-    const { stateMachine, proposals } = this.#host.replica;
-    const { databases } = stateMachine;
     if (this.#ends.has(step.id)) throw this.#ends.get(step.id)!.why ?? gone();
-    const machine = databases.get(write.database);
-    if (machine === undefined) {
-      // The node that accepted the step may have applied the creation of its database before this one.
-      this.#executor.whenConfirmed((error) => {
-        if (this.#host.replica.stateMachine.databases.get(write.database)) proposals.route(write);
-        else this.#executor.conclude(write, error ?? databases.absence(write.database));
-      });
-      return;
-    }
+    const machine = this.#machineOf(write);
+    if (machine === undefined) return;
     if (step.lock && machine.level < Since.fencedWrites) throw lockUnsupported();
     const claim = new Claim({ owner: ownerOf(step.id), database: write.database });
     const open = this.#holders.size;
@@ -326,53 +359,47 @@ export class TransactionGate implements WriteGate {
     // A driver's operation checks its own base, so it needs no lock.
     if (step.operation && !(step.flags & FLAG_EXCLUSIVE)) this.#host.replica.proposals.route(write);
     else if (why !== null || command.body[0] !== COMMIT_CODE) throw why ?? gone();
-    else this.#propose(request, null);
-  }
-
-  #propose({ write, command }: Request, commit: Commit | null): void {
-    const database = this.#executor.databases.get(write.database);
-    const ordinal = (database?.sqlOrder.count ?? 0) + 1;
-    this.#commits.set(write, { original: commandBytes(write), commit, ordinal });
-    this.#putTranscript(write, command, commit);
-    if (commit?.isLong) {
-      this.#suspects.add(database!);
-      database!.long.add(write);
-    }
-    // Any SQL entry would discard the trial.
-    else if (commit === null && database?.long.isActive) database.lock.hold(write);
-    else if (commit?.transaction.holdsLock === false && database?.lock.blocksWrites)
-      database.lock.hold(write);
-    else this.#host.replica.proposals.enqueue(write);
+    else this.#commits.propose(request, null);
   }
 
   defer(write: PendingWrite, isLong: boolean): void {
     this.#usedAt = this.#host.now();
-    const { commit, ordinal } = this.#commits.get(write) ?? {};
     // A deleted database defers nothing.
     const machine = machineOf(this.#host.replica.stateMachine, write.database);
     const database = this.#executor.activate(machine);
-    const isLast = ordinal === database.sqlOrder.count && !database.lock.isHeld;
-    // A deferred commit loses its place in the log.
-    if (commit)
-      this.#putTranscript(write, decodeCommand(commandBytes(write)), {
-        ...commit,
-        isSlow: commit.isSlow || commit.transaction.budget.slow,
-        isOvertaken: commit.isOvertaken || !isLong || !isLast,
-      });
+    this.#commits.deferred(write, database, isLong);
     this.#suspects.add(database);
     if (isLong) database.long.add(write);
     else database.long.postpone(write);
   }
 
-  #putOperation({ write, command, step }: Request, operation: Uint8Array): void {
-    const waitsUntil = step.flags & FLAG_SHORT_WAIT ? this.#usedAt + SHORT_WAIT_MS : Infinity;
-    this.#commits.set(write, { original: commandBytes(write), commit: null, waitsUntil });
-    write.command = encodeCommand(command, operation, command.scope, command);
+  pause(): boolean {
+    const now = this.#host.now();
+    this.#pause ??= { since: now, until: now, parked: this.#takeBeginning() };
+    this.#pause.until = now + Math.max(GRACE_MS, this.#host.timeouts.requestMs);
+    const isIdle = ![...this.#holders.values()].some(isMovable) && !this.#commits.needThisLeader;
+    return isIdle || now - this.#pause.since >= GRACE_MS;
   }
 
-  #putTranscript(write: PendingWrite, command: Command, commit: Commit | null): void {
-    const operation = commit === null ? LOST_TRANSCRIPT : encodeCommit(commit, this.#host.replica);
-    write.command = encodeCommand(command, operation, command.scope, command);
+  resume(): void {
+    const parked = this.#pause?.parked ?? [];
+    this.#pause = null;
+    for (const write of parked) this.#host.replica.proposals.route(write);
+  }
+
+  /** Forgets the transactions and loans that have not begun. Returns their steps, which another gate can take. */
+  #takeBeginning(): PendingWrite[] {
+    const holders = [...this.#holders.values()].filter(hasNotBegun);
+    const writes = holders.flatMap(({ steps }) => [
+      ...steps.waiting.splice(0),
+      ...steps.takeQueued(),
+    ]);
+    // The newest first, so that none of them gets the lock.
+    for (const holder of holders.reverse()) {
+      this.#executor.end(holder, null);
+      this.#ends.delete(holder.id);
+    }
+    return writes;
   }
 
   #ended(id: string, ticket: number, why: QuorliteError | null): void {
@@ -397,19 +424,18 @@ export class TransactionGate implements WriteGate {
     this.#executor.dropIdle(now - LINGER_MS);
     this.#suspects.clear();
     for (const database of this.#databases) this.#checkWrites(database, now);
-    for (const [write, { waitsUntil = Infinity }] of this.#commits) {
-      if (write.done === null) this.#commits.delete(write);
-      else if (now > waitsUntil) this.#stopWaiting(write);
-    }
+    this.#commits.check(now);
+    if (this.#local) this.#checkLoans(this.#local);
+    if (this.#pause && now > this.#pause.until) this.resume();
     this.#timer = this.#host.options.platform.timers.after(CHECK_MS, () => this.#check());
     if (this.#holders.size === 0 && now - this.#usedAt > LINGER_MS) this.#unused();
   }
 
-  /** The refusal goes through the log, because another attempt of the write may have been applied, or may still arrive. */
-  #stopWaiting(write: PendingWrite): void {
-    if (!this.#executor.databases.get(write.database)?.lock.withdraw(write)) return;
-    this.#putTranscript(write, decodeCommand(commandBytes(write)), null);
-    this.#host.replica.proposals.enqueue(write);
+  #checkLoans({ borrower, isBehind }: Local): void {
+    for (const [id, database] of this.#executor.databases)
+      borrower.check(id, this.#reports.longStatement(database) !== null);
+    if (![...this.#holders.values()].some(hasNotBegun) || !isBehind()) return;
+    for (const write of this.#takeBeginning()) this.#host.replica.proposals.route(write);
   }
 
   #checkHolder(holder: Holder): void {
@@ -452,21 +478,21 @@ export class TransactionGate implements WriteGate {
     if (revoked !== null) long.cancel(long.current!.id, revoked);
     long.check(now);
     if (long.isActive || long.waiting > 0) this.#usedAt = now;
-    if (long.isActive || lock.holder?.work) this.#suspects.add(database);
+    if (long.isActive || lock.holder?.work || hasWorkingLoan(database))
+      this.#suspects.add(database);
     this.#reports.log(database, now);
   }
 
   close(why?: QuorliteError): PendingWrite[] {
     this.#isClosed = true;
-    // Restore the original commands. With a transcript, the next leader would mix this leader's timestamps into its own,
-    // and a bare operation would wait for the lock of its own driver.
-    for (const [write, { original }] of this.#commits) write.command = original;
+    this.#commits.close();
     this.#host.options.platform.timers.cancel(this.#timer);
     const writes = this.#databases.flatMap(({ long, lock }) => [...long.close(), ...lock.close()]);
+    writes.push(...(this.#pause?.parked ?? []));
     for (const holder of [...this.#holders.values()]) {
       const { state, steps } = holder;
       // A transaction that has not begun is resent to the next leader.
-      if (state.name === 'beginning')
+      if (state.name === 'beginning' && this.#local === undefined)
         writes.push(...steps.waiting.splice(0), ...steps.takeQueued());
       this.#executor.end(holder, why ?? transactionEnded('the leader changed'));
     }
@@ -481,15 +507,18 @@ function accepts(holder: Holder, { command, step }: Request): boolean {
   return step.statement === undefined || (step.flags & FLAG_KEEP_ALIVE) !== 0;
 }
 
-/** Removes the prefix that `ownedStep` gives an administrator's ids, because a driver may move to an embedded client. */
-function keyOf(database: DatabaseId, id: string): string {
-  return `${database}:${id.replace(/^(?:0 |3 api|5 local)/, '')}`;
+/** A driver's lock outlives its leader instead. */
+function isMovable(holder: Holder): boolean {
+  return holder.kind === 'transaction' || holder.isLoan;
 }
 
-/** The token in the prefix that `ownedStep` gave an id. */
-function ownerOf(key: string): string {
-  const [prefix, length] = /^\d+:(\d+) /.exec(key) ?? [];
-  return prefix ? key.slice(prefix.length, prefix.length + Number(length)) : ADMIN;
+function hasNotBegun(holder: Holder): boolean {
+  return holder.state.name === 'beginning' && isMovable(holder);
+}
+
+/** Whether the node that has borrowed the lock runs a long statement. */
+function hasWorkingLoan({ lock: { holder } }: ActiveDatabase): boolean {
+  return holder?.kind === 'lock' && holder.isLoan && holder.isWorking;
 }
 
 function gone(): QuorliteError {

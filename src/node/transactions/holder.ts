@@ -1,4 +1,4 @@
-/** The holders of the write lock and of snapshots: interactive transactions, and the bare locks of drop-in drivers. */
+/** The holders of the write lock and of snapshots: interactive transactions, and the bare locks of drop-in drivers and of other nodes. */
 
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { CommitCall } from '../../state-machine/interactive/calls.ts';
@@ -66,7 +66,9 @@ type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | '
 type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'user' | 'steps'>;
 type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget' | 'fence'>;
 
-/** Only `transitions.ts` assigns its fields. `Views` updates the contents of `view` and `draft`, and `Turns` those of `turn`. */
+type LockTerms = Partial<Pick<BareLock, 'isRestored' | 'isExclusive' | 'isLoan'>>;
+
+/** Only `transitions.ts` assigns its fields, except `newestWall`. `Views` updates the contents of `view` and `draft`, and `Turns` those of `turn`. */
 export type Holder = Transaction | BareLock;
 
 abstract class Common {
@@ -114,22 +116,30 @@ abstract class Common {
   }
 }
 
-/** See `FLAG_LOCK_ONLY`. Its driver's writes are not in its snapshot, so it neither inherits one nor passes it on. */
+/** See `FLAG_LOCK_ONLY`. The loan of another node is one too. Its writes are not in its snapshot, so it neither inherits one nor passes it on. */
 export class BareLock extends Common {
   readonly kind = 'lock';
   readonly mode = 'immediate';
   /** Whether it was restored from its record. */
   readonly isRestored: boolean;
   readonly isExclusive: boolean;
+  /** A loan has no record, and only its idle limit. Its node limits the transactions under it. */
+  readonly isLoan: boolean;
   /** The state of its replicated record. */
   record: 'none' | 'pending' | 'stored';
   /** Whether it has outlasted a commit. */
   isKept: boolean = false;
   /** The time that its driver has reported as work. It does not count towards the node's `transactionMs`. */
   workedMs: number = 0;
+  /** Whether its last keep-alive has reported work. */
+  isWorking: boolean = false;
+  /** The newest time of the commits under a loan. */
+  newestWall: number = 0;
 
-  constructor(identity: Identity, isRestored: boolean, isExclusive: boolean) {
+  constructor(identity: Identity, terms: LockTerms) {
     super(identity);
+    const { isRestored = false, isExclusive = false, isLoan = false } = terms;
+    this.isLoan = isLoan;
     this.isRestored = isRestored;
     this.isExclusive = isExclusive;
     this.record = isRestored ? 'stored' : 'none';
@@ -191,10 +201,13 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
   const { id, action, number, flags, subject } = begin.step;
   const { machine, database, claim, arrivedAt } = given;
   const has = (flag: number): boolean => (flags & flag) !== 0;
-  const isBare = Steps.isLockOnly(action, flags);
+  const isLoan = action === 'borrow';
+  const isBare = isLoan || Steps.isLockOnly(action, flags);
   const ticket = random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1);
   const steps = new Sequencer(begin.write, number, has(Steps.FLAG_PIPELINED));
-  const idleMs = Math.min(given.maxIdleMs, isBare ? LOCK_IDLE_MS : Infinity);
+  const idleMs = isLoan
+    ? LOCK_IDLE_MS
+    : Math.min(given.maxIdleMs, isBare ? LOCK_IDLE_MS : Infinity);
   const maxIdleMs = Steps.idleLimitMs(flags, idleMs);
   const user = subject ? `sub:${subject}` : claim.owner;
   const identity = {
@@ -209,7 +222,7 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
     arrivedAt,
     maxIdleMs,
   };
-  if (isBare) return new BareLock(identity, false, has(Steps.FLAG_EXCLUSIVE));
+  if (isBare) return new BareLock(identity, { isLoan, isExclusive: has(Steps.FLAG_EXCLUSIVE) });
   const isConcurrent = action === 'deferred' && has(Steps.FLAG_CONCURRENT);
   const limit = Math.min(maxSteps, machine.database.limits.writeSteps ?? Infinity);
   const terms: Terms = {
@@ -229,7 +242,7 @@ export function restoredLock(
   const steps = new Sequencer(null, 1, false);
   const user = given.claim.owner;
   const identity = { ...given, id, ticket, scope: '', user, steps, maxIdleMs: RESTORED_IDLE_MS };
-  return new BareLock(identity, true, isExclusive);
+  return new BareLock(identity, { isRestored: true, isExclusive });
 }
 
 interface ViewNotes {

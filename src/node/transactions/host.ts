@@ -10,6 +10,7 @@ import type { ApplyWaiters } from '../replica/apply-waiters.ts';
 import type { Proposals } from '../writes/proposals.ts';
 
 type Writing = 'answer' | 'route' | 'enqueue' | 'proposeAlone' | 'tick' | 'queues';
+type Borrowing = 'submit' | 'abandon' | 'submittedSql';
 
 /** A Durable Object without peers blocks no heartbeats, and its CPU limit bounds each write. It needs no `slow` mark. */
 export function isLoneObject({ options, replica }: Host): boolean {
@@ -20,8 +21,11 @@ export interface Host {
   readonly options: OpenMachineOptions & Pick<PartOptions, 'cpuMs' | 'storage' | 'trials'>;
   readonly replica: {
     readonly stateMachine: ClusterMachine;
-    readonly raft: Pick<Raft, 'term' | 'commit' | 'lastIndex' | 'membership' | 'entries'>;
-    readonly proposals: Pick<Proposals, Writing | 'wall' | 'elapsed'>;
+    readonly raft: Pick<
+      Raft,
+      'term' | 'commit' | 'firstIndex' | 'lastIndex' | 'membership' | 'entries'
+    >;
+    readonly proposals: Pick<Proposals, Writing | Borrowing | 'wall'>;
     readonly reads: Pick<ReadGate, 'whenFresh'>;
     readonly applyWaiters: Pick<ApplyWaiters, 'applied' | 'wait'>;
     /** When this node had applied the entries of an earlier leader. `Infinity` until then. */
@@ -29,7 +33,7 @@ export interface Host {
     /** See `Replica.trialMs`. */
     trialMs: number;
   };
-  readonly timeouts: Pick<LinkTimeouts, 'movingLink'>;
+  readonly timeouts: Pick<LinkTimeouts, 'movingLink' | 'quorumRttMs' | 'requestMs'>;
   readonly shuttingDown: boolean;
   now(): number;
 }

@@ -1,7 +1,7 @@
 /**
- * The blocks of ids that the leader has reserved for interactive transactions (decision 0066). A block is committed
- * through the log before any of its ids is used, so no other leader and no ordinary write can generate them. Blocks exist
- * only in this leader's memory. Dropping one leaves a gap.
+ * The blocks of ids that a gate has reserved for interactive transactions (decision 0066). A block is committed
+ * through the log before any of its ids is used, so no other node and no ordinary write can generate them. Blocks exist
+ * only in this node's memory. Dropping one leaves a gap.
  */
 
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
@@ -16,7 +16,8 @@ import { reserveSql } from '../../wire/sequences.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { encodeCommand, NO_SESSION, operationBytes } from '../writes/encode-command.ts';
 import { isLeaderChange } from '../writes/write-errors.ts';
-import type { Transaction } from './holder.ts';
+import type { Borrower } from './borrower.ts';
+import type { ActiveDatabase, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
 import type { Views } from './views.ts';
 
@@ -63,10 +64,12 @@ interface Blocks {
 
 export class IdBlocks {
   readonly #host: Host;
+  readonly #borrower: Borrower | undefined;
   readonly #databases = new Map<DatabaseId, Blocks>();
 
-  constructor(host: Host) {
+  constructor(host: Host, borrower: Borrower | undefined) {
     this.#host = host;
+    this.#borrower = borrower;
   }
 
   /** Like `views.run`, but reserves the ids that the statement lacks and runs it again. */
@@ -90,7 +93,7 @@ export class IdBlocks {
       if (result.type !== 'needsIds') {
         for (const table of statement.ids?.keys() ?? []) this.#prefetch(blocks, table, transaction);
         done(result);
-      } else if (!mayReserve(transaction)) done({ type: 'writes' });
+      } else if (!mayReserve(transaction.database)) done({ type: 'writes' });
       else {
         const lacking = transcript[result.position] ?? statement;
         let left = result.shortages.size;
@@ -132,7 +135,7 @@ export class IdBlocks {
     let sequence = blocks.sequences.get(table);
     if (sequence === undefined)
       blocks.sequences.set(table, (sequence = { blocks: 0, waiters: null }));
-    if (grantSpare(blocks, table, waiter) || !mayReserve(waiter.transaction))
+    if (grantSpare(blocks, table, waiter) || !mayReserve(waiter.transaction.database))
       this.#host.options.platform.timers.soon(() => waiter.resume(null));
     else if (sequence.waiters !== null) sequence.waiters.push(waiter);
     else this.#reserve(blocks, table, waiter.transaction, waiter);
@@ -143,7 +146,7 @@ export class IdBlocks {
     if (sequence === undefined || sequence.waiters !== null) return;
     const size = spareIds(sequence.blocks - 1);
     const left = countIds(blocks.spare.get(table));
-    if (size >= PREFETCHED && left <= size / 2n && mayReserve(transaction))
+    if (size >= PREFETCHED && left <= size / 2n && mayReserve(transaction.database))
       this.#reserve(blocks, table, transaction, null);
   }
 
@@ -161,9 +164,6 @@ export class IdBlocks {
     sequence.waiters = others;
     const sql = reserveSql(table, count, asking?.from ?? 1n);
     const operation = operationBytes((out) => writeOperation(out, { op: 'execute', sql }));
-    const command = encodeCommand(NO_SESSION, operation, undefined, {
-      database: machine.database.id,
-    });
     const done = (outcome: CommandOutcome): void => {
       const result =
         outcome.ok && outcome.result.type === 'statement' ? outcome.result.result : null;
@@ -190,6 +190,12 @@ export class IdBlocks {
         asking?.resume(error);
       });
     };
+    const { id } = machine.database;
+    if (this.#borrower) {
+      this.#borrower.reserve(id, operation, done);
+      return;
+    }
+    const command = encodeCommand(NO_SESSION, operation, undefined, { database: id });
     database.sqlOrder.ignoring(() =>
       this.#host.replica.proposals.proposeAlone(command, false, done),
     );
@@ -223,11 +229,11 @@ function spareIds(block: number): bigint {
 }
 
 /**
- * A reservation passes the write lock of a transaction, whose results it cannot change. It would make a driver's commit
+ * A reservation passes the write lock of a transaction or a loan, whose results it cannot change. It would make a driver's commit
  * conflict and discard the trial of a long write, so a transaction that needs ids then waits for the lock.
  */
-function mayReserve({ database: { lock } }: Transaction): boolean {
-  return !lock.isHeld || lock.holder?.kind === 'transaction';
+export function mayReserve({ lock: { isHeld, holder } }: ActiveDatabase): boolean {
+  return !isHeld || holder?.kind === 'transaction' || holder?.isLoan === true;
 }
 
 /** Whatever became of the reservation, the transaction is not applied. */

@@ -1,45 +1,105 @@
 /**
- * Runs read-only transactions on the node that receives them, if it may hold a read lease and their client stays with
- * it. They have a gate of their own, which outlives leader changes.
+ * Runs transactions on the node that receives them, if their client stays with it. They have a gate of their own, which
+ * outlives leader changes. That covers read-only transactions, and from level 8 all those of embedded clients. The leader
+ * checks the tokens of other callers, and orders them at the write lock.
  */
 
 import type { QuorliteError } from '../../util/error.ts';
 import { entryIsSlow, LONG_ENTRY_BYTES } from '../../wire/entry.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
-import { decodeStep, FLAG_STICKY, type Step } from '../../wire/transaction-steps.ts';
+import * as Since from '../../wire/since.ts';
+import {
+  decodeStep,
+  FLAG_STICKY,
+  isBegin,
+  isLockOnly,
+  type Step,
+} from '../../wire/transaction-steps.ts';
 import type { Node } from '../node.ts';
 import type { Running } from '../statements-contract.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
+import { Borrower } from './borrower.ts';
 import type { Confirmed } from './executor.ts';
 import { TransactionGate } from './gate.ts';
+import { isOfAdministrator, keyOf } from './holder-keys.ts';
+
+/** A transaction whose steps all pass through this node. */
+interface Sticky {
+  readonly begunAt: number;
+  /** Whether it runs here, and not in the leader's gate. */
+  readonly isLocal: boolean;
+}
 
 export class LocalTransactions {
   readonly #host: Node;
   #gate: TransactionGate | null = null;
+  #borrower: Borrower | null = null;
+  /** From the begin to the commit or rollback, oldest first. */
+  readonly #sticky = new Map<string, Sticky>();
 
   constructor(host: Node) {
     this.#host = host;
   }
 
+  /** Null unless this node has recently run a transaction. */
+  get gate(): TransactionGate | null {
+    return this.#gate;
+  }
+
   /** Takes over a step of a local transaction. Returns false if the step is for the leader. */
   take(write: PendingWrite, body: Uint8Array): boolean {
-    const mayBegin = this.#host.replica.leases.own.durationMs > 0;
-    if (write.origin !== 0 || (this.#gate === null && !mayBegin)) return false;
-    const step = decodeOrNull(body);
+    const step = write.origin === 0 ? decodeOrNull(body) : null;
     if (step === null) return false;
-    const state = this.#gate?.stateOf(write.database, step.id);
-    // Only the log can decide a commit that may have written, once its transaction has ended.
-    const isKnown = state === 'open' || (state === 'ended' && body[0] === STEP_CODE);
-    const begins = mayBegin && step.action === 'readonly' && (step.flags & FLAG_STICKY) !== 0;
-    if (!isKnown && (!begins || this.#hasLongEntry)) return false;
+    const key = keyOf(write.database, step.id);
+    const state = this.#gate?.stateOf(key);
+    const begins = state === undefined && isBegin(step) && (step.flags & FLAG_STICKY) !== 0;
+    if (begins) this.#remember(key, this.#runsHere(write, step));
+    // The gate may not have admitted the begin yet.
+    const isArriving = state === undefined && this.#sticky.get(key)?.isLocal === true;
+    if (step.action === 'commit' || step.action === 'rollback') this.#sticky.delete(key);
+    if (state === undefined && !isArriving) return false;
+    // Only the log can decide a commit that may have been sent before.
+    if (state !== 'open' && body[0] !== STEP_CODE && !this.#gate?.wasAborted(key)) return false;
+    // The snapshot of an open transaction exists only here, and needs no leader.
+    if (!begins) write.failover = false;
+    this.#openGate().take(write);
+    return true;
+  }
+
+  #remember(key: string, isLocal: boolean): void {
+    this.#sticky.set(key, { begunAt: this.#host.now(), isLocal });
+    if (this.#sticky.size <= 2 * this.#host.options.limits.maxTransactions) return;
+    const [oldest] = this.#sticky.keys();
+    this.#sticky.delete(oldest!);
+  }
+
+  #runsHere({ isRemote }: PendingWrite, { action, flags, id }: Step): boolean {
+    const { raft, leases, stateMachine } = this.#host.replica;
+    const isReadOnly = action === 'readonly';
+    const mayFollow = raft.role !== 'leader' && raft.membership.members.length > 1;
+    if (!mayFollow && !(isReadOnly && leases.own.durationMs > 0)) return false;
+    if (this.#isBehind) return false;
+    if (isReadOnly) return true;
+    const isEmbedded = !isRemote && isOfAdministrator(id) && !isLockOnly(action, flags);
+    return isEmbedded && stateMachine.level >= Since.localTransactions;
+  }
+
+  #openGate(): TransactionGate {
+    this.#borrower ??= new Borrower(this.#host);
     this.#gate ??= new TransactionGate(this.#host, {
       unused: () => this.close(),
-      confirmTokens: (done) => this.#confirmTokens(done),
+      local: {
+        borrower: this.#borrower,
+        isBehind: () => this.#isBehind,
+        confirmTokens: (done) => this.#confirmTokens(done),
+      },
     });
-    // The snapshot of an open transaction exists only here, and needs no leader.
-    if (isKnown) write.failover = false;
-    this.#gate.take(write);
-    return true;
+    return this.#gate;
+  }
+
+  /** Whether a transaction would wait for this replica, which the leader is well ahead of. */
+  get #isBehind(): boolean {
+    return this.#hasLongEntry || this.#host.availability.isCatchingUp || !!this.#borrower?.isLate;
   }
 
   /** Whether a linearizable read here would wait for a long write, which the leader has already run. */
@@ -58,6 +118,16 @@ export class LocalTransactions {
     host.replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, done);
   }
 
+  /** Returns a function that tells whether the transactions that now depend on this node have finished, wherever they run. */
+  watchOpen(): () => boolean {
+    const { options, replica } = this.#host;
+    const since = this.#host.now() - options.limits.transactionMs;
+    const keys = [...this.#sticky].filter(([, { begunAt }]) => begunAt > since).map(([key]) => key);
+    const hasEnded = (key: string): boolean =>
+      (this.#gate?.stateOf(key) ?? replica.proposals.gate?.stateOf(key)) === 'ended';
+    return () => keys.every((key) => !this.#sticky.has(key) || hasEnded(key));
+  }
+
   running(): Iterable<Running> {
     return this.#gate?.running() ?? [];
   }
@@ -66,6 +136,7 @@ export class LocalTransactions {
   close(why?: QuorliteError): void {
     const gate = this.#gate;
     this.#gate = null;
+    for (const [key, { isLocal }] of this.#sticky) if (isLocal) this.#sticky.delete(key);
     gate?.close(why);
   }
 }

@@ -64,21 +64,30 @@ export class Reports {
     this.#host.options.logger.info('long write is running: other SQL writes wait', fields);
   }
 
-  *running(holders: Iterable<Holder>, databases: readonly ActiveDatabase[]): Iterable<Running> {
+  /** In a gate that `isLocal`, the lock holder waits until it has a loan. */
+  *running(
+    holders: Iterable<Holder>,
+    databases: readonly ActiveDatabase[],
+    isLocal: boolean = false,
+  ): Iterable<Running> {
     const { stateMachine } = this.#host.replica;
     const queued = new Set(databases.flatMap(({ lock }) => lock.waiters));
     for (const holder of holders) {
+      // The borrower lists its transactions.
+      if (holder.kind === 'lock' && holder.isLoan) continue;
       const { lock, long } = holder.database;
+      const isWaiting =
+        queued.has(holder) || (holder.holdsLock && holder.snapshot === null && isLocal);
       yield {
         key: holder,
         kind: 'transaction',
         ...databaseField(stateMachine, holder.machine.database.id),
         mode: holder.mode,
-        state: queued.has(holder) ? 'waiting' : holder.state.name === 'idle' ? 'idle' : 'running',
+        state: isWaiting ? 'waiting' : holder.state.name === 'idle' ? 'idle' : 'running',
         token: tokenName(this.#host, holder.scope) ?? null,
         sql: newestSql(holder),
         startedAt: holder.arrivedAt,
-        ...(holder.holdsLock && { waitingWriters: lock.waiting + long.waiting }),
+        ...(holder.holdsLock && !isWaiting && { waitingWriters: lock.waiting + long.waiting }),
         cancel: () => this.#end(holder, cancelledByOperator()),
       };
     }

@@ -11,7 +11,8 @@
  *     awaitingLock -> awaitingSnapshot                     when that turn is ended
  *
  * A bare lock is recorded in the log once it has lasted a while, and an exclusive one before its begin is answered. The
- * next leader restores it as `idle`. A commit that keeps the lock leaves it `idle` too.
+ * next leader restores it as `idle`. A commit that keeps the lock leaves it `idle` too. A loan stays `idle` until its
+ * node returns it.
  */
 
 import type { NodeLimits } from '../../config/limits.ts';
@@ -29,7 +30,7 @@ import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
 import { assert, must } from '../../util/assert.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { encodeLockGrant, encodePipelining } from '../../wire/control-results.ts';
+import { encodeLoanGrant, encodeLockGrant, encodePipelining } from '../../wire/control-results.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { OUTSIDE_UTC } from '../../wire/time-zone-mark.ts';
@@ -119,8 +120,10 @@ export type Effect =
 
 export interface Facts {
   readonly limits: Pick<NodeLimits, 'maxPendingBytes' | 'transactionIdleMs' | 'transactionMs'>;
-  /** Whether this node may lack a revocation, because it does not lead. */
-  readonly mustConfirmTokens: boolean;
+  /** Whether the gate is for `LocalTransactions`. Its node may lack a revocation or a write, because it need not lead. */
+  readonly isLocal: boolean;
+  /** The leader's date. */
+  wall(): number;
   /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
   hasLongWrites(): boolean;
   isShuttingDown(): boolean;
@@ -202,14 +205,17 @@ export class Transitions {
 
   #begun(holder: Holder): Effect[] {
     holder.begunAt = this.#now;
-    if (holder.kind === 'lock') return this.#idle(holder, encodeLockGrant(holder));
-    return this.#idle(holder, encodePipelining(holder.steps.isPipelined));
+    if (holder.kind === 'transaction')
+      return this.#idle(holder, encodePipelining(holder.steps.isPipelined));
+    if (holder.isLoan) return this.#idle(holder, encodeLoanGrant({ wall: this.#facts.wall() }));
+    return this.#idle(holder, encodeLockGrant(holder));
   }
 
   /** Restarts the idle time. The time for which a driver works does not count towards `transactionMs`. */
   #heard(holder: Holder, isWorking: boolean): Effect[] {
     const { state } = holder;
     if (state.name !== 'idle') return [];
+    if (holder.kind === 'lock') holder.isWorking = isWorking;
     const idleMs = this.#now - state.since;
     // The idle time starts in the future while a result is in transit.
     if (idleMs <= 0) return [];
@@ -263,7 +269,7 @@ export class Transitions {
       holder.turn = this.#facts.turnOf(holder, bytes);
       if (holder.turn !== null) return awaitLock(holder, work);
     }
-    const mustConfirmToken = holder.scope !== '' && this.#facts.mustConfirmTokens;
+    const mustConfirmToken = holder.scope !== '' && this.#facts.isLocal;
     if (!mustConfirmToken) return this.#run(holder, work);
     holder.state = { name: 'confirmingToken', work };
     return [{ type: 'confirmToken' }];
@@ -304,13 +310,13 @@ export class Transitions {
     return [{ type: 'run', transaction }];
   }
 
-  /** A holder is idle. Its next statement reruns the earlier ones, as after a switch of the view. */
+  /** If it is idle, its next statement reruns the earlier ones, as after a switch of the view. */
   #endTurn(transaction: Transaction): Effect[] {
     transaction.turn = null;
-    transaction.hasOverrun = transaction.holdsLock;
+    transaction.hasOverrun = transaction.state.name === 'idle';
     transaction.draft = emptyDraft();
     const leave: Effect = { type: 'leaveLock', transaction };
-    if (transaction.holdsLock) return [leave];
+    if (transaction.hasOverrun) return [leave];
     return [leave, ...this.#run(transaction)];
   }
 
@@ -360,7 +366,7 @@ export class Transitions {
 
   /** Continues the begin or the statement that waited for the lock, if a client still wants it. */
   #useLock(holder: Holder): Effect[] {
-    const { state, steps, database } = holder;
+    const { state, steps } = holder;
     assert(state.name === 'beginning' || state.name === 'awaitingLock', 'no step awaits the lock');
     if (!steps.isAwaited) {
       if (this.#now < this.#recallEndsAt) return [{ type: 'sleep', ms: RECALL.lookMs }];
@@ -369,11 +375,11 @@ export class Transitions {
     }
     if (holder.kind === 'lock') {
       const mustOutliveLeader = holder.isExclusive || this.#facts.isShuttingDown();
-      if (mustOutliveLeader && holder.record === 'none') return record(holder);
+      if (mustOutliveLeader && holder.record === 'none' && !holder.isLoan) return record(holder);
       return this.#begun(holder);
     }
     if (state.name !== 'awaitingLock') return this.#begun(holder);
-    if (!database.sqlOrder.hasWriteAfter(state.readAt)) return this.#run(holder);
+    if (!hasOutdatedTimes(holder, state.readAt)) return this.#run(holder);
     return [{ type: 'restamp', transaction: holder }, ...this.#run(holder)];
   }
 
@@ -385,13 +391,16 @@ export class Transitions {
       const error = transactionEnded('the commit arrived before its last statement had finished');
       return [...this.#end(holder, error), { type: 'conclude', write, index: 0, error }];
     }
-    if (needsLog) {
+    // Only the leader knows whether a loan was still valid.
+    const hasReadUnderLoan =
+      holder.kind === 'transaction' && holder.snapshot?.loan && holder.transcript.length > 0;
+    if (needsLog || hasReadUnderLoan) {
       holder.state = { name: 'committing', request };
       return [{ type: 'leaveView', transaction: holder }];
     }
-    // A quorum has confirmed the snapshot of a read-only transaction, and no other.
+    // A quorum has confirmed the snapshots of read-only and local transactions, and no others.
     const index = holder.snapshot?.index;
-    const isUnconfirmed = index !== undefined && holder.mode !== 'readonly';
+    const isUnconfirmed = index !== undefined && holder.mode !== 'readonly' && !this.#facts.isLocal;
     const type = isUnconfirmed ? 'confirm' : 'conclude';
     return [...this.#end(holder, null), { type, write, index: index ?? 0 }];
   }
@@ -402,11 +411,11 @@ export class Transitions {
     assert(state.name === 'committing', 'only a commit leaves its view');
     const { request } = state;
     // Without a snapshot, it has only module operations.
-    if (snapshot) snapshot.ahead++;
+    if (snapshot && transaction.needsLog) snapshot.ahead++;
     const isLong =
       snapshot !== null && this.#facts.hasLongWrites() && (isSlow || isLarge(snapshot));
     const isOvertaken = snapshot !== null && hasBeenOvertaken(transaction, snapshot, isLong);
-    const hasCompetitors = !holdsLock || admitsWrites;
+    const hasCompetitors = !holdsLock || admitsWrites || this.#facts.isLocal;
     const hasUnreadIds = (request.step.flags & FLAG_UNREAD_IDS) !== 0;
     const takesAnyIds = hasCompetitors && hasUnreadIds;
     const commit = { transaction, isSlow, isLong, isOvertaken, takesAnyIds };
@@ -450,11 +459,14 @@ export class Transitions {
     return hasLasted ? record(holder) : [];
   }
 
-  #idleTooLong({ kind, state, maxIdleMs }: Holder): QuorliteError | null {
+  #idleTooLong(holder: Holder): QuorliteError | null {
+    const { state, maxIdleMs } = holder;
     const isOverdue = state.name === 'idle' && this.#now - state.since > maxIdleMs;
     if (!isOverdue) return null;
-    if (kind === 'lock')
-      return transactionEnded(`its driver sent no keep-alive for ${maxIdleMs} ms`);
+    if (holder.kind === 'lock') {
+      const sender = holder.isLoan ? 'the node that borrowed the lock' : 'its driver';
+      return transactionEnded(`${sender} sent no keep-alive for ${maxIdleMs} ms`);
+    }
     const isDoubled = maxIdleMs > this.#facts.limits.transactionIdleMs;
     const note = isDoubled ? ', doubled for a distant client' : '';
     return transactionEnded(
@@ -466,7 +478,7 @@ export class Transitions {
   /** The database and the node each have a limit. The error names the lower one. */
   #openTooLong(holder: Holder): QuorliteError | null {
     const { state, steps, begunAt, machine } = holder;
-    if (state.name === 'beginning') return null;
+    if (state.name === 'beginning' || (holder.kind === 'lock' && holder.isLoan)) return null;
     const { transactionMs } = this.#facts.limits;
     const allowedMs = transactionMs + exemptMs(holder);
     const discountsWork = steps.isAwaited && this.#facts.hasLongWrites();
@@ -564,6 +576,13 @@ function awaitLock(transaction: Transaction, work: Work): Effect[] {
   return [{ type: 'acquireLock', discarded: snapshot }];
 }
 
+/** Whether a transaction that has just got the lock must give up the times of the statements that ran at the index `readAt`. */
+function hasOutdatedTimes({ database, snapshot }: Holder, readAt: number): boolean {
+  const { loan, index, ahead } = must(snapshot);
+  if (loan) return index > readAt || ahead > 0 || !loan.isClockRight;
+  return database.sqlOrder.hasWriteAfter(readAt);
+}
+
 function isLarge({ pages }: Snapshot): boolean {
   return pages.occupiedBytes > LONG_PAGE_BYTES;
 }
@@ -583,7 +602,7 @@ function exemptMs(holder: Holder): number {
 }
 
 function record(holder: Holder): Effect[] {
-  if (holder.kind !== 'lock' || holder.record !== 'none') return [];
+  if (holder.kind !== 'lock' || holder.isLoan || holder.record !== 'none') return [];
   holder.record = 'pending';
   return [{ type: 'record', lock: holder }];
 }

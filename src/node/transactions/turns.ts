@@ -78,7 +78,9 @@ export class Turns {
     this.#contention.forgetOld(now);
     for (const database of databases) {
       this.#checkHolder(database, now);
-      for (const waiter of database.lock.waiters.filter(hasTurn)) {
+      // A borrower's holder waits for its loan.
+      const { holder, waiters } = database.lock;
+      for (const waiter of [...waiters, ...(holder ? [holder] : [])].filter(hasTurn)) {
         const { state } = waiter;
         if (state.name === 'awaitingLock' && now - state.work.since > WAIT_MS)
           this.#deps.endTurn(waiter);

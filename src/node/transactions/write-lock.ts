@@ -3,10 +3,13 @@
  * The lock avoids conflicts, and lets its holder keep the times of its statements. Results are validated with or without it.
  *
  * A holder that `admitsWrites` excludes only other holders. Writes bypass it, and its snapshot then lacks them.
+ *
+ * In a gate for local transactions, the leader must lend the lock first. A loan lasts as long as one snapshot is passed on.
  */
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
+import type { Loan } from './loan.ts';
 import { LockQueue } from './lock-queue.ts';
 
 /** Up to this many consecutive transactions start on their predecessor's pages and share syncs. The next one waits for the log. */
@@ -24,15 +27,19 @@ export interface Snapshot {
   readonly level: number;
   /** Number of transactions whose writes it contains, but whose commits may still be in flight. */
   ahead: number;
+  /** The loan under which this node took it. No quorum has confirmed it then. */
+  readonly loan?: Loan | undefined;
 }
 
 export interface LockDeps<Holder> {
   /** Lets a plain write into the log. */
   enqueue(write: PendingWrite): void;
-  /** The number of SQL writes that have been queued for the log, including commits. */
+  /** The number of SQL writes that have been queued for the log, including commits. On a borrower, those sent to the leader. */
   sqlWrites(): number;
-  /** Calls `run` when all writes that passed the lock are applied. */
+  /** Calls `run` when all writes that passed the lock are applied. A borrower gets a loan for that. */
   whenDrained(run: () => void): void;
+  /** A holder has left, and no other one continues on its snapshot. */
+  chainEnded?(): void;
   /** Calls `run` when a snapshot may be taken, unless the holder or its database is gone by then. */
   betweenEntries(holder: Holder, run: () => void): void;
   /** All earlier writes are in `inherited`, or else in the state machine. */
@@ -42,6 +49,7 @@ export interface LockDeps<Holder> {
 interface Holding {
   readonly kind: 'transaction' | 'lock';
   readonly user: string;
+  readonly snapshot?: Snapshot | null;
   /** It keeps the lock after its commits, so one that becomes a long write must run under it. */
   readonly isKept?: boolean;
   /** It must not change while it holds the lock. */
@@ -99,19 +107,19 @@ export class WriteLock<Holder extends Holding> {
     return this.#queue.holders;
   }
 
-  /** The number of writes and holders in the queue. */
+  /** The number of writes and holders in the queue, and in that of the leader if the lock is borrowed. */
   get waiting(): number {
-    return this.#queue.size;
+    return this.#queue.size + (this.#holder?.snapshot?.loan?.waiting ?? 0);
   }
 
   /** Whether the next waiter can inherit the holder's snapshot. */
-  canPassOn({ pages }: Snapshot): boolean {
+  canPassOn({ pages, loan }: Snapshot): boolean {
     const { next } = this.#queue;
     if (this.#holder?.kind !== 'transaction' || next?.kind !== 'transaction') return false;
     if (this.#queue.hasWriteBefore(next)) return false;
-    if (this.#reserved !== null || this.#chain >= CHAIN_MAX) return false;
-    // A holder that admits writes must still see those that preceded its arrival.
-    const needed = next.admitsWrites ? this.#writesAtArrival.get(next)! : this.#otherWrites;
+    if (this.#reserved !== null || this.#chain >= CHAIN_MAX || loan?.isDue) return false;
+    // A holder must see the writes that preceded its arrival, even if they bypass it, or wait on the leader.
+    const needed = next.admitsWrites || loan ? this.#writesAtArrival.get(next)! : this.#otherWrites;
     return (
       needed <= this.#writesAtSnapshot && !pages.isExpired && pages.occupiedBytes < CHAIN_BYTES
     );
@@ -182,6 +190,7 @@ export class WriteLock<Holder extends Holding> {
 
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
+    if (inherited === null) this.#deps.chainEnded?.();
     if (this.#reserved !== null) {
       if (!this.#isShared) this.#deps.whenDrained(this.#reserved);
       return;

@@ -109,6 +109,12 @@ export interface WriteGate {
   restoreLocks(): void;
   /** Records the write locks of all drivers for the next leader. Returns whether that is complete. */
   recordLocks(): boolean;
+  /** What it knows of the transaction with this key. */
+  stateOf(key: string): 'open' | 'ended' | undefined;
+  /** Keeps new transactions for the next leader. Returns true once the open ones have finished, or have had their time. */
+  pause(): boolean;
+  /** Ends a pause. It also ends by itself if this node still leads. */
+  resume(): void;
   /** Aborts all transactions, and returns the writes that are still held. */
   close(): PendingWrite[];
 }

@@ -86,6 +86,8 @@ type Done = (outcome: CommandOutcome) => void;
 export class Proposals {
   /** True if no write was pending or queued at the last `flush`, and none has arrived since. */
   isIdle = true;
+  /** The number of SQL writes outside transactions that this node's callers have submitted. */
+  submittedSql = 0;
   readonly queues: WriteQueues;
   readonly #options: ProposalsOptions;
   readonly #ofCluster: Backlog = { database: MAIN_ID, pending: 0, pendingBytes: 0 };
@@ -156,9 +158,9 @@ export class Proposals {
     return this.#stamper?.date();
   }
 
-  /** The current time as SQL sees it. Leader only. */
-  wall(): number {
-    return this.#stamper!.wall();
+  /** The current time as SQL sees it, which advances to `atLeast` if that is later. Leader only. */
+  wall(atLeast?: number): number {
+    return this.#stamper!.wall(atLeast);
   }
 
   /** The write that makes other SQL writes wait on this leader, if any. */
@@ -226,6 +228,7 @@ export class Proposals {
     write.failover = request.failover === true;
     write.isRemote = request.isRemote === true;
     const isSql = runsSql(code);
+    if (isSql) this.submittedSql++;
     write.isRenewal = !isSql && isRenewal(code);
     write.builder = builder;
     write.start = start;

@@ -80,8 +80,10 @@ export class Stamper {
   }
 
   /** The time for a statement that runs before its entry exists. No later stamp is earlier, except in a correction. */
-  wall(): number {
-    return this.next().wall;
+  wall(atLeast: number = 0): number {
+    const { wall, elapsed } = this.next();
+    if (atLeast > wall) this.#last = { wall: atLeast, elapsed };
+    return this.#last.wall;
   }
 
   next(): Stamp {

@@ -32,35 +32,39 @@ export class SqlOrder {
   /** The number of SQL writes that were queued for the log. */
   count = 0;
   /** No SQL write is in a later entry. Infinity while one may be queued. */
-  #lastIndex: number = 0;
+  lastIndex: number;
+
+  constructor(lastIndex: number = 0) {
+    this.lastIndex = lastIndex;
+  }
 
   queued(): void {
     this.count++;
-    this.#lastIndex = Infinity;
+    this.lastIndex = Infinity;
   }
 
   /** Does not count the writes that `queue` adds. They must change no row of a user. */
   ignoring(queue: () => void): void {
-    const [count, lastIndex] = [this.count, this.#lastIndex];
+    const [count, lastIndex] = [this.count, this.lastIndex];
     queue();
-    [this.count, this.#lastIndex] = [count, lastIndex];
+    [this.count, this.lastIndex] = [count, lastIndex];
   }
 
   /** The queue is empty, and the log ends at `index`. */
   drained(index: LogIndex): void {
-    if (this.#lastIndex === Infinity) this.#lastIndex = index;
+    if (this.lastIndex === Infinity) this.lastIndex = index;
   }
 
   /** It may err towards true. `index` must cover the entries of earlier leaders. */
   hasWriteAfter(index: LogIndex): boolean {
-    return this.#lastIndex > index;
+    return this.lastIndex > index;
   }
 }
 
 export class WriteQueue implements Backlog {
   readonly database: DatabaseId;
   readonly batches: Batches;
-  readonly sqlOrder: SqlOrder = new SqlOrder();
+  readonly sqlOrder: SqlOrder;
   readonly usage: Usage = new Usage();
   pending = 0;
   pendingBytes = 0;
@@ -69,7 +73,8 @@ export class WriteQueue implements Backlog {
   isScheduled = false;
   wasUsed = true;
 
-  constructor(database: DatabaseId, batches: Batches) {
+  constructor(database: DatabaseId, batches: Batches, sqlOrder: SqlOrder) {
+    this.sqlOrder = sqlOrder;
     this.database = database;
     this.batches = batches;
   }
@@ -116,6 +121,8 @@ export class WriteQueues {
   #applyingWrites = 0;
   #wakeAt = -Infinity;
   #sweptAt = 0;
+  /** No dropped queue has had a SQL write in a later entry. A transaction on another node may be older. */
+  #sweptIndex: LogIndex = 0;
 
   constructor(options: ProposalsOptions) {
     this.#options = options;
@@ -124,7 +131,8 @@ export class WriteQueues {
   }
 
   #newQueue(database: DatabaseId): WriteQueue {
-    return new WriteQueue(database, new Batches(this.#options.limits, this.#slabs));
+    const batches = new Batches(this.#options.limits, this.#slabs);
+    return new WriteQueue(database, batches, new SqlOrder(this.#sweptIndex));
   }
 
   /** Whether the cluster has several databases. */
@@ -317,7 +325,10 @@ export class WriteQueues {
       if (!write.done) this.#catalogChanges.delete(write);
     for (const [database, queue] of this.#named) {
       const isBusy = queue.pending > 0 || this.isAdvancing(queue) || gate?.has(database);
-      if (!queue.wasUsed && !isBusy) this.#named.delete(database);
+      if (!queue.wasUsed && !isBusy) {
+        this.#named.delete(database);
+        this.#sweptIndex = Math.max(this.#sweptIndex, queue.sqlOrder.lastIndex);
+      }
       queue.wasUsed = false;
     }
   }

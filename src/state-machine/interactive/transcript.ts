@@ -12,7 +12,8 @@
  */
 import { must } from '../../util/assert.ts';
 import type { QuorliteError } from '../../util/error.ts';
-import { ByteWriter } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { SEED_BYTES } from '../../wire/command.ts';
 import { Digest } from '../../wire/digest.ts';
 import type { HeldLock } from '../../wire/held-lock.ts';
 import { fencingStatement } from '../../wire/modules/locks/fencing.ts';
@@ -26,7 +27,7 @@ import {
 import type { StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { CommandContext } from '../database/executor.ts';
-import { type IdRanges, writeIdRanges } from '../sequences/id-ranges.ts';
+import { type IdRanges, readIdRanges, writeIdRanges } from '../sequences/id-ranges.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { engineMessage } from '../wording.ts';
 
@@ -108,6 +109,18 @@ export function encodeTranscript(
   if (lock) writeStatement(out, fencingStatement(lock), statements.length);
   for (const call of calls) out.raw(call.bytes);
   return out.view();
+}
+
+/** A copy of an encoded transcript, with `FLAG_ENTRY_TIME` in every statement. */
+export function withEntryTime(transcript: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(transcript);
+  const notes = new ByteReader(new ByteReader(copy, 2).blob(), SEED_BYTES);
+  while (notes.remaining > 0) {
+    notes.bytes[notes.at]! |= FLAG_ENTRY_TIME;
+    const [flags] = [notes.u8(), notes.uint(), notes.uint()];
+    if (flags & FLAG_IDS) readIdRanges(notes);
+  }
+  return copy;
 }
 
 /** The values of `lastInsertRowid` other than 0. */

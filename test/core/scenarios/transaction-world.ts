@@ -156,7 +156,8 @@ export class TransactionWorld {
   #send(holder: Holder, input: Input): void {
     this.#transitions ??= new Transitions({
       limits: LIMITS,
-      mustConfirmTokens: this.#settings.has('follower'),
+      wall: () => this.#now,
+      isLocal: this.#settings.has('follower'),
       hasLongWrites: () => !this.#settings.has('noLongWrites'),
       isShuttingDown: () => this.#settings.has('shuttingDown'),
       turnOf: () => this.#turn,

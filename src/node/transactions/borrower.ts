@@ -1,0 +1,211 @@
+/**
+ * What the local transactions of a node ask of the leader: loans of the write lock, the proposal of their transcripts, and
+ * blocks of ids. All are steps that travel as writes, so they keep their order among the node's other writes, and are
+ * resent to the next leader. The gate and `commits.ts` are the other side.
+ */
+
+import { randomId } from '../../platform/contract.ts';
+import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
+import type { ByteWriter } from '../../wire/bytes.ts';
+import { decodeLoanGrant, decodeWaiting } from '../../wire/control-results.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { COMMIT_CODE, STEP_CODE } from '../../wire/operation.ts';
+import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
+import {
+  encodeStatement,
+  FLAG_KEEP_ALIVE,
+  FLAG_LONG,
+  FLAG_NO_WRITES,
+  FLAG_WORKING,
+  type Step,
+  type StepResponse,
+  stepResponseOf,
+  transactionEnded,
+  writeStep,
+} from '../../wire/transaction-steps.ts';
+import { encodeCommand, NO_SESSION, operationBytes } from '../writes/encode-command.ts';
+import type { PendingWrite } from '../writes/pending-write.ts';
+import { type Commit, encodeForwarded } from './commit.ts';
+import type { Request, Transaction } from './holder.ts';
+import type { Host } from './host.ts';
+import { Loan } from './loan.ts';
+
+/** A node that has not applied the index of a grant after this long, besides round trips, keeps the others waiting. */
+const LATE_MS = 200;
+/** The transactions that wait for a loan have their own timeouts. */
+const UNLIMITED_MS = Number.MAX_SAFE_INTEGER;
+
+type Done = (outcome: CommandOutcome) => void;
+type Fields = Pick<Step, 'action' | 'id'> & Partial<Step>;
+
+/** A loan from its request to its return. */
+interface Borrowing {
+  readonly id: string;
+  readonly granted: (loan: Loan) => void;
+  readonly failed: (error: QuorliteError) => void;
+  /** The request or the keep-alive that has no response yet. */
+  pending: PendingWrite | null;
+  loan: Loan | null;
+  /** Stops waiting for a log index. */
+  cancel(): void;
+}
+
+export class Borrower {
+  readonly #host: Host;
+  readonly #borrowings = new Map<DatabaseId, Borrowing>();
+  readonly #prefix: string;
+  #count = 0;
+  /** The index of the last grant that this node was too slow to apply. */
+  #lateIndex: LogIndex = 0;
+
+  constructor(host: Host) {
+    this.#host = host;
+    this.#prefix = `loan-${randomId(host.options.platform.entropy)}-`;
+  }
+
+  /** Whether this node lags too much to borrow. */
+  get isLate(): boolean {
+    return this.#host.replica.applyWaiters.applied < this.#lateIndex;
+  }
+
+  /** Calls `granted` when this node has the lock and has applied all earlier writes, unless `giveBack` comes first. */
+  borrow(database: DatabaseId, granted: Borrowing['granted'], failed: Borrowing['failed']): void {
+    const id = this.#prefix + this.#count++;
+    const borrowing: Borrowing = { id, granted, failed, pending: null, loan: null, cancel() {} };
+    this.#borrowings.set(database, borrowing);
+    this.#whenApplied(borrowing, this.#lateIndex, () =>
+      this.#ask(database, borrowing, { action: 'borrow', id, number: 1 }, (response, index) =>
+        this.#answered(borrowing, response, index),
+      ),
+    );
+  }
+
+  #answered(borrowing: Borrowing, { ticket, results }: StepResponse, index: LogIndex): void {
+    if ('code' in results) {
+      borrowing.failed(results);
+      return;
+    }
+    const loan = new Loan(this.#host, borrowing.id, ticket, index, decodeLoanGrant(results));
+    borrowing.loan = loan;
+    this.#whenApplied(borrowing, index, () => {
+      loan.use();
+      borrowing.granted(loan);
+    });
+  }
+
+  #whenApplied(borrowing: Borrowing, index: LogIndex, run: () => void): void {
+    const { applyWaiters } = this.#host.replica;
+    if (index <= applyWaiters.applied) run();
+    else borrowing.cancel = applyWaiters.wait(index, run);
+  }
+
+  /** Returns the loan, or withdraws its request. The commits under it have been sent. */
+  giveBack(database: DatabaseId): void {
+    const borrowing = this.#borrowings.get(database);
+    if (borrowing === undefined) return;
+    this.#borrowings.delete(database);
+    borrowing.cancel();
+    const { pending, id } = borrowing;
+    if (pending) this.#host.replica.proposals.abandon(pending, () => transactionEnded('withdrawn'));
+    const { requestMs } = this.#host.timeouts;
+    this.#send(database, { action: 'rollback', id }, requestMs, () => {});
+  }
+
+  /** Called periodically. `isWorking` means that a long statement runs under the database's loan. */
+  check(database: DatabaseId, isWorking: boolean): void {
+    const borrowing = this.#borrowings.get(database);
+    const loan = borrowing?.loan;
+    if (!borrowing || !loan) return;
+    const lateMs = LATE_MS + 2 * this.#host.timeouts.quorumRttMs;
+    if (!loan.isInUse && this.#host.now() - loan.grantedAt > lateMs) {
+      this.#lateIndex = Math.max(this.#lateIndex, loan.index);
+      this.giveBack(database);
+      this.borrow(database, borrowing.granted, borrowing.failed);
+    } else if (borrowing.pending === null) this.#keepAlive(database, borrowing, loan, isWorking);
+  }
+
+  #keepAlive(database: DatabaseId, borrowing: Borrowing, loan: Loan, isWorking: boolean): void {
+    const { id, ticket } = loan;
+    const flags = FLAG_KEEP_ALIVE | (isWorking ? FLAG_WORKING : 0);
+    const statement = encodeStatement('', undefined);
+    const step: Fields = { action: 'statement', id, ticket, flags, statement };
+    this.#ask(database, borrowing, step, ({ results }) => {
+      loan.waiting = 'code' in results ? 0 : decodeWaiting(results);
+    });
+  }
+
+  /** `done` is never called synchronously, nor after the loan was given back. */
+  #ask(
+    database: DatabaseId,
+    borrowing: Borrowing,
+    step: Fields,
+    done: (response: StepResponse, index: LogIndex) => void,
+  ): void {
+    let isSending = true;
+    const answered: Done = (outcome) => {
+      if (isSending) this.#host.options.platform.timers.soon(() => answered(outcome));
+      else if (this.#borrowings.get(database) === borrowing) {
+        borrowing.pending = null;
+        done(responseOf(outcome), outcome.index);
+      }
+    };
+    borrowing.pending = this.#send(database, step, UNLIMITED_MS, answered);
+    isSending = false;
+  }
+
+  /** Returns null if this node has refused the step. */
+  #send(database: DatabaseId, fields: Fields, timeoutMs: number, done: Done): PendingWrite | null {
+    const code = fields.operation ? COMMIT_CODE : STEP_CODE;
+    const request = { code, operation: encoderOf(code, fields), timeoutMs, database };
+    try {
+      return this.#host.replica.proposals.submit(request, NO_SESSION, done);
+    } catch (error) {
+      done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
+      return null;
+    }
+  }
+
+  /** Replaces the client's commit with the transcript. It keeps its session, so it is applied once, under any leader. */
+  forward({ write, command }: Request, commit: Commit): void {
+    const { transaction, isLong } = commit;
+    const { snapshot, transcript, holdsLock, needsLog } = transaction;
+    const loan = holdsLock ? snapshot?.loan : undefined;
+    const newest = this.wall(transaction, transcript.at(-1)?.wall);
+    const step = encoderOf(COMMIT_CODE, {
+      action: 'forward',
+      id: loan?.id ?? '',
+      ticket: loan?.ticket ?? 0,
+      flags: (isLong ? FLAG_LONG : 0) | (needsLog ? 0 : FLAG_NO_WRITES),
+      ran: { index: snapshot?.index ?? 0, from: transcript[0]?.wall ?? newest, until: newest },
+      operation: encodeForwarded(commit),
+    });
+    write.command = encodeCommand(command, operationBytes(step), command.scope, command);
+    write.submitted = write.command;
+    this.#host.replica.proposals.route(write);
+  }
+
+  /** Sends the `execute` that reserves a block of ids. */
+  reserve(database: DatabaseId, operation: Uint8Array, done: Done): void {
+    const { requestTimeoutMs } = this.#host.options.limits;
+    const ran = { index: 0, from: 0, until: 0 };
+    const step: Fields = { action: 'forward', id: '', ran, operation };
+    this.#send(database, step, requestTimeoutMs, done);
+  }
+
+  /** The current time for the statements of a transaction. It is not before that of any write in its snapshot. */
+  wall({ snapshot, machine }: Transaction, atLeast: number = 0): number {
+    const earliest = Math.max(machine.wall, atLeast);
+    const own = Math.floor(this.#host.options.platform.clock.wallMs());
+    return snapshot?.loan?.wall(earliest) ?? Math.max(earliest, own);
+  }
+}
+
+function encoderOf(code: number, fields: Fields): (out: ByteWriter) => void {
+  return (out) => writeStep(out, code, { ticket: 0, number: 0, flags: 0, ...fields });
+}
+
+function responseOf(outcome: CommandOutcome): StepResponse {
+  if (!outcome.ok) return { state: 0, ticket: 0, results: outcome.error };
+  return stepResponseOf((outcome.result as { results: readonly StatementResult[] }).results);
+}

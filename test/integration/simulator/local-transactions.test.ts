@@ -1,0 +1,326 @@
+/** Transactions that run on their embedded client's node, and the grace before a transfer, in virtual time. */
+import { afterEach, describe, expect, test } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
+import type { InteractiveTransaction } from '../../../src/client/interactive/contract.ts';
+import type { Node } from '../../../src/node/node.ts';
+import { others } from '../../support/cluster-setup.ts';
+import { expectCode } from '../../support/conformance/client-support.ts';
+import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
+
+const INSERT = 'INSERT INTO t (v) VALUES (?)';
+const INSERT_TIME = "INSERT INTO t (v) VALUES (unixepoch('subsec')) RETURNING v";
+const ADD = 'UPDATE total SET n = n + 1 RETURNING n';
+const ONE_WAY_MS = 10;
+const ROUND_TRIP_MS = 2 * ONE_WAY_MS;
+
+let cluster: ServedCluster;
+let stop: () => Promise<void>;
+/** Node ids: the first leader and its followers. */
+let leader: number;
+let near: number;
+let far: number;
+let db: Client;
+
+async function open(): Promise<void> {
+  cluster = new ServedCluster(1, { world: { path: { latencyMs: [ONE_WAY_MS, ONE_WAY_MS] } } });
+  leader = cluster.elect().id;
+  [near, far] = others(cluster, leader) as [number, number];
+  stop = keepDriving(cluster.world);
+  db = cluster.embedded(near);
+  await db.batch(`CREATE TABLE t (id INTEGER PRIMARY KEY, v);
+    CREATE TABLE total (n); INSERT INTO total VALUES (0)`);
+}
+
+async function writing(client: Client, value: string): Promise<InteractiveTransaction> {
+  const tx = await client.begin({ mode: 'immediate' });
+  await tx.execute(INSERT, [value]);
+  return tx;
+}
+
+async function add(client: Client): Promise<number> {
+  const tx = await client.begin({ mode: 'immediate' });
+  const n = await tx.queryValue<number>(ADD);
+  await tx.commit();
+  return n;
+}
+
+async function timed(run: () => Promise<unknown>): Promise<number> {
+  const from = cluster.world.nowMs;
+  await run();
+  return cluster.world.nowMs - from;
+}
+
+const values = (client = db) => client.queryColumn('SELECT v FROM t ORDER BY id');
+const sleep = (ms: number) => new Promise<void>((done) => cluster.world.after(ms, done));
+const processOf = (id: number) => cluster.member(id).process;
+
+afterEach(async () => {
+  await stop();
+  cluster.world.network.healAll();
+  cluster.converge();
+});
+
+describe('on a follower', () => {
+  test.each(['immediate', 'deferred', 'concurrent', 'readonly'] as const)(
+    'only the start of a transaction in the mode %s needs the leader',
+    async (mode) => {
+      await open();
+      const tx = await db.begin({ mode });
+      const sql = mode === 'readonly' ? 'SELECT n FROM total' : ADD;
+      await tx.query(sql);
+      const ms = await timed(async () => {
+        for (let i = 0; i < 5; i++) await tx.query(sql);
+      });
+      await tx.commit();
+      expect(ms).toBeLessThan(ROUND_TRIP_MS);
+      expect(await db.queryValue('SELECT n FROM total')).toBe(mode === 'readonly' ? 0 : 6);
+    },
+  );
+
+  test('waiting transactions share a loan', async () => {
+    await open();
+    const all = Array.from({ length: 16 }, () => add(db));
+    expect(await timed(() => Promise.all(all))).toBeLessThan(8 * ROUND_TRIP_MS);
+    expect(await Promise.all(all)).toEqual(all.map((_, i) => i + 1));
+  });
+
+  test('a node whose queue never empties lets the others have the lock', async () => {
+    await open();
+    let isBusy = true;
+    async function loop(): Promise<void> {
+      while (isBusy) {
+        const tx = await db.begin({ mode: 'immediate' });
+        await sleep(30);
+        await tx.rollback();
+      }
+    }
+    const loops = [loop(), loop(), loop()];
+    await sleep(100);
+    const ms = await timed(() => add(cluster.embedded(far)));
+    isBusy = false;
+    await Promise.all(loops);
+    expect(ms).toBeLessThan(15 * ROUND_TRIP_MS);
+  });
+
+  test('a transaction does not join a loan before an earlier write of its node', async () => {
+    await open();
+    const first = await writing(db, 'a');
+    const write = db.execute(INSERT, ['b']);
+    const second = writing(db, 'c').then((tx) => tx.commit());
+    await sleep(1);
+    await Promise.all([first.commit(), write, second]);
+    expect(await values()).toEqual([...'abc']);
+  });
+
+  test('a callback that throws has seen every acknowledged write', async () => {
+    await open();
+    cluster.world.network.setPath(processOf(leader).name, processOf(near).name, {
+      latencyMs: [150, 150],
+    });
+    await cluster.embedded(leader).execute(ADD);
+    const seen = db.transaction(async (tx) => {
+      throw new Error(`saw ${await tx.queryValue('SELECT n FROM total')}`);
+    });
+    await expect(seen).rejects.toThrow('saw 1');
+  });
+
+  test('a commit without writes needs no log entry while its loan is valid, and is validated afterwards', async () => {
+    await open();
+    const lastIndex = () => (cluster.opened(leader).service.inside as Node).replica.raft.lastIndex;
+    const reading = async () => {
+      const tx = await db.begin({ mode: 'immediate' });
+      await tx.query('SELECT n FROM total');
+      return tx;
+    };
+    const before = lastIndex();
+    await (await reading()).commit();
+    expect(lastIndex()).toBe(before);
+
+    const stale = await reading();
+    processOf(near).pause();
+    await add(cluster.embedded(leader));
+    processOf(near).resume();
+    await expectCode(stale.commit(), 'CONFLICT');
+  });
+
+  test('a loan outlasts its idle limit while its node is alive', async () => {
+    await open();
+    const tx = await writing(db, 'a');
+    const write = cluster.embedded(far).execute(INSERT, ['b']);
+    await sleep(4000);
+    await Promise.all([tx.commit(), write]);
+    expect(await values()).toEqual([...'ab']);
+  });
+
+  test('times keep their order and survive the commit, although its clock is an hour off', async () => {
+    await open();
+    for (const jumpMs of [3_600_000, -7_200_000]) {
+      processOf(near).clock.jumpWall(jumpMs);
+      const tx = await db.begin({ mode: 'immediate' });
+      const time = await tx.queryValue(INSERT_TIME);
+      await tx.commit();
+      expect((await values()).at(-1)).toBe(time);
+      await db.transaction((tx) => tx.queryValue(INSERT_TIME));
+      await cluster.embedded(leader).execute(INSERT_TIME);
+    }
+    const times = (await values()) as number[];
+    expect(times).toEqual(times.toSorted((a, b) => a - b));
+    expect(times.at(-1)! - times[0]!).toBeLessThan(10);
+  });
+
+  test('a concurrent callback keeps its times unless a write overtakes it', async () => {
+    await open();
+    let runs = 0;
+    const insert = (meanwhile: () => Promise<unknown>) =>
+      db.transaction(async (tx) => {
+        await tx.query(INSERT_TIME);
+        if (++runs === 2) await meanwhile();
+      });
+    await db.begin({ mode: 'immediate' }).then((tx) => tx.rollback());
+    await insert(async () => {});
+    expect(runs).toBe(1);
+    await insert(() => cluster.embedded(leader).execute(INSERT_TIME));
+    expect(runs).toBe(3);
+    const times = (await values()) as number[];
+    expect(times).toEqual(times.toSorted((a, b) => a - b));
+  });
+
+  test('each node draws the ids of a sequence from blocks of its own', async () => {
+    await open();
+    await db.sequences.enable('t');
+    let runs = 0;
+    const insert = (id: number) =>
+      cluster.embedded(id).transaction(async (tx) => {
+        runs++;
+        const drawn = await tx.queryValue<number>(`${INSERT} RETURNING id`, [id]);
+        await sleep(100);
+        return drawn;
+      });
+    const ids = await Promise.all([leader, near, far, leader, near, far].map(insert));
+    expect(runs).toBe(6);
+    expect(await db.queryColumn('SELECT id FROM t')).toEqual(ids.toSorted((a, b) => a - b));
+  });
+
+  test('operators see the transaction once, with the writers that wait on the leader', async () => {
+    await open();
+    const tx = await writing(db, 'a');
+    const write = cluster.embedded(far).execute(INSERT, ['b']);
+    await sleep(300);
+    const { statements } = await db.statements.list();
+    expect(statements).toMatchObject([{ node: near, kind: 'transaction', waitingWriters: 1 }]);
+    await Promise.all([tx.commit(), write]);
+  });
+});
+
+describe('after a failure', () => {
+  test.each(['kill', 'pause', 'isolate'] as const)(
+    'the others write within four seconds of a %s of the node with the lock',
+    async (fault) => {
+      await open();
+      await writing(db, 'lost');
+      const borrower = processOf(near);
+      if (fault === 'isolate') cluster.world.network.isolate(borrower.name);
+      else borrower[fault]();
+      expect(await timed(() => add(cluster.embedded(far)))).toBeLessThan(4000);
+      if (fault === 'kill') borrower.restart();
+      if (fault === 'pause') borrower.resume();
+    },
+  );
+
+  test('a transaction outlives a killed leader, with its times', async () => {
+    await open();
+    const tx = await db.begin({ mode: 'immediate' });
+    const time = await tx.queryValue(INSERT_TIME);
+    processOf(leader).kill();
+    await tx.execute(INSERT, ['during the election']);
+    await tx.commit();
+    expect(await values()).toEqual([time, 'during the election']);
+    processOf(leader).restart();
+  });
+
+  test('it fails if its results have changed by then', async () => {
+    await open();
+    const tx = await db.begin({ mode: 'immediate' });
+    await tx.query(ADD);
+    processOf(leader).kill();
+    await add(cluster.embedded(far));
+    expect((await expectCode(tx.commit(), 'CONFLICT')).outcome).toBe('not-applied');
+    expect(await db.queryValue('SELECT n FROM total')).toBe(1);
+    processOf(leader).restart();
+  });
+
+  test('its commit is applied once, wherever the leader dies during it', async () => {
+    await open();
+    for (let ms = 1; ms <= 3 * ROUND_TRIP_MS; ms += 7) {
+      const { id, process } = cluster.leader()!;
+      const tx = await writing(cluster.embedded(others(cluster, id)[0]!), `after ${ms}`);
+      await Promise.all([tx.commit(), sleep(ms).then(() => process.kill())]);
+      process.restart();
+      await sleep(3000);
+    }
+    const all = await values(cluster.embedded(leader));
+    expect(all).toEqual([1, 8, 15, 22, 29, 36, 43, 50, 57].map((ms) => `after ${ms}`));
+  });
+});
+
+describe('before a planned change', () => {
+  const shutDown = (id: number) =>
+    new Promise((done) => cluster.opened(id).service.shutdown(done)).then(() => {
+      processOf(id).exit();
+      processOf(id).restart();
+    });
+  const changes = {
+    transfer: () => cluster.embedded(far).cluster.transfer(far),
+    shutdown: () => shutDown(leader),
+  };
+  const clients = {
+    "the leader's": () => cluster.embedded(leader),
+    "a follower's": () => db,
+    'a remote': () => cluster.connect([1, 2, 3]),
+  };
+  const cases = Object.keys(changes).flatMap((change) =>
+    Object.keys(clients).map((client) => [change, client]),
+  ) as [keyof typeof changes, keyof typeof clients][];
+
+  test.each(cases)('a %s lets the transaction of %s client finish', async (change, client) => {
+    await open();
+    const tx = await clients[client]().begin({ mode: 'immediate' });
+    await tx.query(ADD);
+    const waiting = [cluster.embedded(far), cluster.connect([1, 2, 3])].map(async (other) => {
+      const next = await other.begin({ mode: 'immediate' });
+      await next.query(ADD);
+      await sleep(700);
+      await next.commit();
+    });
+    await sleep(200);
+    const changed = changes[change]();
+    await sleep(600);
+    await tx.query(ADD);
+    await Promise.all([tx.commit(), changed, ...waiting]);
+    expect(await db.queryValue('SELECT n FROM total')).toBe(4);
+    expect(cluster.leader()!.id).not.toBe(leader);
+  });
+
+  test('a transfer waits for a second at most', async () => {
+    await open();
+    const slow = await writing(cluster.connect([1, 2, 3]), 'slow');
+    expect(await timed(changes.transfer)).toBeLessThan(1400);
+    await expectCode(slow.commit(), 'TRANSACTION_ENDED');
+  });
+
+  test('a follower that shuts down lets its transaction finish', async () => {
+    await open();
+    const tx = await writing(db, 'a');
+    const stopped = shutDown(near);
+    await sleep(600);
+    await Promise.all([tx.commit(), stopped]);
+    expect(await values(cluster.embedded(far))).toEqual(['a']);
+  });
+
+  test('a follower that shuts down returns the loan of a transaction that takes too long', async () => {
+    await open();
+    await writing(db, 'slow');
+    await shutDown(near);
+    expect(await timed(() => add(cluster.embedded(far)))).toBeLessThan(10 * ROUND_TRIP_MS);
+  });
+});
