@@ -68,7 +68,8 @@ export class Commits {
     if (commit?.isLong) this.#addLong(database!, write);
     // Any SQL entry would discard the trial.
     else if (commit === null && database?.long.isActive) database.lock.hold(write);
-    else if (commit?.transaction.draft && database?.lock.blocksWrites) database.lock.hold(write);
+    else if (commit?.transaction.holdsLock === false && database?.lock.blocksWrites)
+      database.lock.hold(write);
     else replica.proposals.enqueue(write);
   }
 

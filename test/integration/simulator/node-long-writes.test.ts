@@ -303,6 +303,26 @@ test('module operations of a long transaction take effect once, with their resul
   expect(await values()).toEqual(['long']);
 });
 
+test('the operations of a long commit take effect once, and a commit with only operations waits for the trial', async () => {
+  await open();
+  const tx = await follower.begin({ ...PATIENT, mode: 'immediate', slow: true });
+  await tx.addToCommit({ counter: 'n', add: 1 });
+  await tx.execute(LONG);
+  await tx.savepoint('s');
+  await tx.addToCommit({ counter: 'n', add: 100 });
+  await tx.rollbackTo('s');
+  const committing = tx.commit();
+  while (!proposals().longWrite) await sleep(50);
+  await db.transaction((other) => other.addToCommit({ counter: 'n', add: 10 }), {
+    mode: 'deferred',
+  });
+  await committing;
+  expect([await follower.counter('n').get(), await values()]).toEqual([11, ['long']]);
+  // One run on each node: the trial was not discarded.
+  await sleep(2000);
+  expect(longRuns).toBe(3);
+});
+
 test('a long statement does not count towards transactionMs, and commits before the writes that wait for it', async () => {
   await open();
   trialMs = 40_000;
