@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, expectTypeOf, test } from 'vitest';
 import { connectSql } from '../../../src/exports/client-sql.ts';
 import type * as driver from '../../../src/exports/drizzle.ts';
 import { barrier, type Project, together } from '../../support/orm-cluster.ts';
+import { type OrmTransaction, testCommitOperations } from './commit-suite.ts';
 import type { Schema } from './drizzle.test.ts';
 
 export interface DrizzleVersion {
@@ -38,6 +39,24 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
   function names(): Promise<string[]> {
     return project.client.queryColumn('SELECT name FROM users ORDER BY id');
   }
+
+  function wrapped(tx: driver.QuorliteTransaction<Schema>): OrmTransaction {
+    return {
+      insert: (name) => add(tx, name),
+      readAll: () => tx.select().from(users),
+      addToCommit: (operation) => tx.addToCommit(operation),
+      nested: (body) => tx.transaction((inner) => body(wrapped(inner))),
+    };
+  }
+
+  testCommitOperations(project, 'users', (client) => {
+    const orm = drizzle(client, OPTIONS);
+    return {
+      transaction: (body) => orm.transaction((tx) => body(wrapped(tx))),
+      concurrent: (body) => orm.transaction((tx) => body(wrapped(tx)), { behavior: 'concurrent' }),
+      names: () => client.queryColumn('SELECT name FROM users ORDER BY id'),
+    };
+  });
 
   describe('queries', () => {
     test('values round-trip', async () => {

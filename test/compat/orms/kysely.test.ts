@@ -2,9 +2,10 @@
 import { type Generated, Kysely, sql } from 'kysely';
 import { Migrator } from 'kysely/migration';
 import { beforeEach, expect, test } from 'vitest';
-import { ConcurrentKysely, QuorliteDialect } from '../../../src/exports/kysely.ts';
+import { addToCommit, ConcurrentKysely, QuorliteDialect } from '../../../src/exports/kysely.ts';
 import { barrier, together, useProject } from '../../support/orm-cluster.ts';
 import { patientClient } from '../../support/process-cluster.ts';
+import { type OrmTransaction, testCommitOperations } from './commit-suite.ts';
 
 interface Tables {
   users: { id: Generated<number>; name: string };
@@ -102,6 +103,43 @@ test('a transaction supports savepoints, is logged, and blocks no read', async (
   await trx.commit().execute();
   expect([logged[0], logged.at(-1)]).toEqual(['begin', 'commit']);
   expect(await names()).toEqual(['a']);
+});
+
+function wrapped(trx: Kysely<Tables>): OrmTransaction {
+  return {
+    insert: (name) => add(trx, name),
+    readAll: () => names(trx),
+    addToCommit: (operation) => addToCommit(trx, operation),
+    async nested(body) {
+      await sql`SAVEPOINT nested`.execute(trx);
+      await body(wrapped(trx)).catch(async (error) => {
+        await sql`ROLLBACK TO nested`.execute(trx);
+        throw error;
+      });
+    },
+  };
+}
+
+testCommitOperations(project, 'users', (client) => {
+  const plain = new Kysely<Tables>({ dialect: new QuorliteDialect(client) });
+  const concurrent = new ConcurrentKysely<Tables>({ dialect: new QuorliteDialect(client) });
+  return {
+    transaction: (body) => plain.transaction().execute((trx) => body(wrapped(trx))),
+    concurrent: (body) => concurrent.transaction().execute((trx) => body(wrapped(trx))),
+    names: () => names(plain),
+  };
+});
+
+test('addToCommit works in a controlled transaction, and is refused outside one', async () => {
+  const increment = { counter: 'controlled', add: 1 };
+  const trx = await db.startTransaction().execute();
+  await addToCommit(trx, increment);
+  const saved = await trx.savepoint('s').execute();
+  await addToCommit(saved, increment);
+  await saved.rollbackToSavepoint('s').execute();
+  await trx.commit().execute();
+  await expect(addToCommit(db, increment)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
+  expect(await project.client.counter('controlled').get()).toBe(1);
 });
 
 test('sixteen concurrent transactions lose no update', async () => {

@@ -7,7 +7,9 @@ import type { DiffTarget, SchemaEngine } from '@prisma/schema-engine-wasm';
 import * as glue from '@prisma/schema-engine-wasm/schema_engine_bg';
 import { build } from 'esbuild';
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
 import {
+  addToCommit,
   migrate,
   type PrismaOptions,
   PrismaQuorlite,
@@ -16,6 +18,7 @@ import {
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { MockBinding } from '../../support/mock-binding.ts';
 import { barrier, MODULES, together, useProject } from '../../support/orm-cluster.ts';
+import { type OrmTransaction, testCommitOperations } from './commit-suite.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: the client and its types are generated while the tests run
 type Generated = any;
@@ -40,10 +43,10 @@ let Prisma: Generated;
 let prisma: Generated;
 let engine: SchemaEngine;
 
-function open(options?: PrismaOptions): Generated {
+function open(options?: PrismaOptions, client: Client = project.client): Generated {
   const transactionOptions = { maxWait: 25_000, timeout: 25_000 };
   return new PrismaClient({
-    adapter: new PrismaQuorlite(project.client, options),
+    adapter: new PrismaQuorlite(client, options),
     transactionOptions,
   });
 }
@@ -341,6 +344,30 @@ test('transactions are atomic and can nest', async () => {
     ).rejects.toThrow('Unique');
   });
   expect(await prisma.user.findMany()).toMatchObject([{ email: 'b' }]);
+});
+
+function wrapped(tx: Generated): OrmTransaction {
+  return {
+    insert: (email) => tx.user.create({ data: { email } }),
+    readAll: () => tx.user.findMany(),
+    addToCommit: (operation) => addToCommit(tx, operation),
+    nested: (body) => tx.$transaction((inner: Generated) => body(wrapped(inner))),
+  };
+}
+
+testCommitOperations(project, 'User', (client) => {
+  const plain = open({}, client);
+  const concurrent: Generated = withConcurrentTransactions(plain);
+  return {
+    transaction: (body) => plain.$transaction((tx: Generated) => body(wrapped(tx))),
+    concurrent: (body) => concurrent.$transaction((tx: Generated) => body(wrapped(tx))),
+    names: () => client.queryColumn('SELECT email FROM User ORDER BY id'),
+  };
+});
+
+test('addToCommit is refused outside a transaction', async () => {
+  const outside = addToCommit(prisma, { counter: 'outside', add: 1 });
+  await expect(outside).rejects.toMatchObject({ code: 'BAD_REQUEST' });
 });
 
 test('deferred foreign keys are checked at the commit', async () => {

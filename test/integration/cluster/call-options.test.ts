@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import type { CommitOperation } from '../../../src/client/interactive/contract.ts';
 import type { Lock } from '../../../src/client/modules/locks/client.ts';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { migrate } from '../../../src/exports/d1.ts';
@@ -355,6 +356,38 @@ test('a token can require only the locks that it may use', async ({ onTestFinish
     await write(mine);
     await expect(write(other)).rejects.toMatchObject({ code: 'FORBIDDEN' });
   }
+});
+
+test('a token can add to a commit only what it could put into a list', async ({
+  onTestFinished,
+}) => {
+  const secretApi = 'a secret of enough length for the API';
+  const own = await startNode({
+    storage: 'memory',
+    listen: '127.0.0.1:0',
+    log: 'silent',
+    secretApi,
+  });
+  onTestFinished(own.shutdown);
+  async function commit(grant: object, operation: CommitOperation): Promise<void> {
+    const { token } = await own.client.tokens.create(`app${++tokens}`, grant as never);
+    const client = connect(own.url!, { token });
+    await client.transaction((tx) => tx.addToCommit(operation)).finally(() => client.close());
+  }
+  let tokens = 0;
+  const narrow = { rights: ['write'], counters: ['mine'] };
+  const mine = { counter: 'mine', add: 1 };
+  await commit(narrow, mine);
+  for (const [grant, operation] of [
+    [narrow, { counter: 'other', add: 1 }],
+    [narrow, { topic: 'mine', notify: 1 }],
+    [narrow, { cache: 'mine', clear: true }],
+    [narrow, { lock: { key: 'mine', token: 1 } }],
+    [{ rights: ['edit'] }, mine],
+    [{ rights: ['read'] }, mine],
+  ] as const)
+    await expect(commit(grant, operation)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  expect(await own.client.counter('mine').get()).toBe(1);
 });
 
 test("the migrator of an ORM's files checks its lock", async () => {

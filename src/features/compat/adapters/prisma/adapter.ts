@@ -3,6 +3,7 @@ import { NO_RESULT } from '../../../../client/connection/connection.ts';
 import { badRequest } from '../../../../util/error.ts';
 import { transactionEnded } from '../../../../wire/transaction-steps.ts';
 import {
+  ADD_TO_COMMIT,
   type AdapterOptions,
   type ArrayResult,
   type ClientSource,
@@ -14,6 +15,7 @@ import {
 } from '../connection.ts';
 import { bindingOf, bindingOfCall, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
+import { operationOf } from './add-to-commit.ts';
 import { BEGIN_CONCURRENT, BEGIN_LOCKED, mayNameMode } from './concurrent.ts';
 import type {
   PrismaConnection,
@@ -114,6 +116,11 @@ async function transaction(
       .then(({ tx }) => call(tx))
       .then(() => {}, throwWithCode);
   async function run(sql: string, params: readonly unknown[]): Promise<ArrayResult> {
+    if (sql === ADD_TO_COMMIT) {
+      const { watch, tx } = await begun();
+      await watch.add(tx.addToCommit(operationOf(params[0])));
+      return NO_RESULT;
+    }
     if (open !== undefined || (sql !== BEGIN_CONCURRENT && sql !== BEGIN_LOCKED)) {
       const runner = await begun();
       return runner.watch.add(runner.run(sql, params));

@@ -21,6 +21,13 @@ const CODES: { readonly [kind: string]: string } = {
   TransactionWriteConflict: 'P2034',
   TooManyConnections: 'P2037',
 };
+/** The failures of `addToCommit` keep their codes, because Prisma has none for them, and `db.lead` looks for `LOCK_LOST`. */
+const KEPT_CODES: readonly string[] = [
+  'LOCK_LOST',
+  'VERSION_MISMATCH',
+  'EXPECTATION_FAILED',
+  'COUNTER_OVERFLOW',
+];
 const NO_TABLE = /^no such table: (.*)/s;
 const NO_COLUMN = /(?:^no such column: | has no column named )(.*)/s;
 
@@ -47,7 +54,7 @@ export function throwWithCode(error: unknown): never {
   const meta = { driverAdapterError: adapterError(failure) };
   throw Object.assign(adapterError(failure), {
     message: messageWithDetails(error),
-    code: CODES[failure.kind] ?? 'P2028',
+    code: KEPT_CODES.includes(error.code) ? error.code : (CODES[failure.kind] ?? 'P2028'),
     meta,
   });
 }
