@@ -28,7 +28,7 @@ import { StatementWatch } from './statement-watch.ts';
 const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', 'lock', ...CALL_OPTIONS];
 const STATEMENT_OPTIONS: readonly string[] = ['format', 'integers', 'decode', ...CALL_OPTIONS];
 
-/** The pauses of a callback while too many transactions are open. */
+/** The pauses of a callback while a limit refuses its begin. */
 const ADMISSION_PAUSE_MS: BackoffRange = [20, 500];
 
 /** An internal option of `begin`, for SQL's `BEGIN`: the transaction is deferred unless the caller or its token names a mode. */
@@ -73,8 +73,8 @@ export class ClientTransactions {
   }
 
   /**
-   * Runs `body` in a transaction, and again if that conflicts or is lost before anything is applied. While too many
-   * transactions are open, a concurrent one waits until its timeout.
+   * Runs `body` in a transaction, and again if that conflicts or is lost before anything is applied. While a limit of the
+   * node or the token refuses its begin, a concurrent one waits until its timeout.
    */
   async run<T>(
     body: (tx: InteractiveTransaction) => Promise<T>,
@@ -101,7 +101,8 @@ export class ClientTransactions {
         // The callback may have wrapped the error that aborted the transaction.
         const { code, retryable, outcome } = handle.failure ?? {};
         if (!retryable || outcome !== 'not-applied' || signal?.aborted) throw error;
-        if (code === 'OVERLOADED' && handle.ticket === 0 && mode === 'concurrent') {
+        const isAtLimit = code === 'OVERLOADED' || code === 'RATE_LIMITED';
+        if (isAtLimit && handle.ticket === 0 && mode === 'concurrent') {
           const pauseMs = backoff(ADMISSION_PAUSE_MS, ++refusals, driver.random());
           if (driver.monotonicMs() + pauseMs >= deadline) throw error;
           await driver.pause(pauseMs, signal);

@@ -76,7 +76,7 @@ export interface Grant extends Readonly<Partial<Record<ScopeName, readonly strin
   readonly databases?: readonly string[] | undefined;
   /** Rate limits and quotas. */
   readonly limits?: TokenLimits | undefined;
-  /** The mode of transactions that state none, such as a plain `BEGIN`. Default: deferred. */
+  /** The mode of transactions that state none, such as a plain `BEGIN`. Default: deferred, and immediate for `db.begin()`. */
   readonly begin?: (typeof BEGIN_MODES)[number] | undefined;
 }
 

@@ -97,6 +97,16 @@ test('transactions: commit, rollback and idle timeout each free the slot', async
   await db.begin();
 });
 
+test('transactions: callbacks wait for a slot until their timeout', async () => {
+  const { client } = await clientsOf('callbacks', { transactions: 2 });
+  const db = client();
+  const insert = () => db.transaction((tx) => tx.execute(INSERT), SOON);
+  await Promise.all(Array.from({ length: 6 }, insert));
+  expect(await db.queryValue('SELECT count(*) FROM t')).toBe(6);
+  for (const _ of [1, 2]) await (await db.begin({ mode: 'readonly' })).query('SELECT 1');
+  expect(await codeOf(insert())).toBe('RATE_LIMITED');
+});
+
 test('result pages of a topic respect the row and byte limits, and lose no event', async () => {
   const { cluster, admin, client } = await clientsOf('topic', { rows: 3, bytes: 500 });
   const sent = Array.from({ length: 20 }, (_, n) => String(n).padEnd(n < 10 ? 1 : 200));

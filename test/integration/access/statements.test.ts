@@ -79,7 +79,7 @@ test('a cancel over HTTP rolls back a transaction, and is audited', async () => 
   expect(await response.json()).toMatchObject({
     id,
     kind: 'transaction',
-    mode: 'deferred',
+    mode: 'immediate',
     token: 'shop',
   });
   await expect(tx.commit()).rejects.toMatchObject({ code: 'TRANSACTION_ENDED' });
