@@ -241,7 +241,7 @@ export class Node {
     if (raft.role === 'leader') {
       const at = this.lag.confirmedAt(now, this.self, raft);
       if (at === null) return null;
-      this.lag.known(at, raft.commit, stateMachine.applied.index);
+      this.lag.known(at, raft.commitBound, stateMachine.applied.index);
     }
     return this.lag.lagMs(now);
   }

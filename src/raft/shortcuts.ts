@@ -26,10 +26,8 @@ export function announceSync(core: Core, progress: Progress): void {
   const { log } = core;
   const known = Math.max(log.commit, progress.announced);
   if (progress.awaited <= known || progress.state !== 'replicate') return;
-  let index = Math.min(progress.awaited, log.stable, progress.next - 1);
-  for (const holder of core.leaseHolders) {
-    if (holder !== progress.replica) index = Math.min(index, core.progress.get(holder)?.match ?? 0);
-  }
+  if (core.leaseHolders.length > 0) return;
+  const index = Math.min(progress.awaited, log.stable, progress.next - 1);
   if (index <= known || !isQuorumWith(core, progress.replica)) return;
   const announcement = core.draft(MessageType.heartbeat, progress.replica);
   announcement.index = index;

@@ -150,6 +150,11 @@ export function isOfBorrower(bytes: Uint8Array): boolean {
   return action === 'borrow' || action === 'forward';
 }
 
+/** Whether an encoded operation is the step `forward`. */
+export function isForward(bytes: Uint8Array): boolean {
+  return bytes[0] === COMMIT_CODE && ACTIONS[bytes[1]!] === 'forward';
+}
+
 /** Sets `FLAG_DISTANT` in an encoded step, if it is a begin. */
 export function markDistant(bytes: Uint8Array): void {
   const { action, statement, flags } = decodeStep(bytes);

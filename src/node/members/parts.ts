@@ -90,7 +90,7 @@ export function progress(node: Node): NodePart {
     maintain(isLeader) {
       if (!isLeader) return;
       const { raft } = node.replica;
-      if (raft.ready) node.catchUp.heard(raft.commit);
+      if (raft.ready) node.catchUp.heard(raft.commitBound, raft.term);
       node.storedIdentity.recordProgress();
     },
     // Record exactly what the peer acknowledged, which it must still have when it returns.

@@ -83,7 +83,8 @@ export class PeerTraffic {
       // A slightly old clock reading only overestimates the lag.
       sentAt: node.replica.clock.now(),
       echo: peer.theirSentAt,
-      commit: raft.commit,
+      // The receiver has every acknowledged write once it has applied this index (rule F6).
+      commit: raft.commitBound,
       leaderLag: node.leaderLagMs() ?? -1,
       hasLongWrite: raft.role === 'leader' && node.replica.isBusyLocally,
       hasSlowLink: message.type === MessageType.heartbeat && node.replica.slowLink !== '',
@@ -203,7 +204,7 @@ export class PeerTraffic {
   #notePeer(from: ReplicaId, frame: NodeFrame & { kind: 'raft' }): void {
     const { catchUp, lag, lostMajority, replica } = this.#node;
     const { raft, stateMachine } = replica;
-    if (frame.leaderLag >= 0) catchUp.heard(frame.commit);
+    if (frame.leaderLag >= 0) catchUp.heard(frame.commit, frame.message.term);
     // A peer in another term may already follow another leader.
     if (frame.message.term !== raft.term) return;
     if (raft.role === 'leader') {

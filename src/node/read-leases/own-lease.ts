@@ -74,8 +74,8 @@ export class OwnLease {
     if (lease === null || this.#hasExpired(lease, now)) return null;
     const hasEarlierEntries = lease.index <= raft.commit || raft.termAt(lease.index) === raft.term;
     if (!hasEarlierEntries || raft.isChangingMembers) return null;
-    // A follower cannot know which of its entries are committed already.
-    return raft.role === 'leader' ? raft.commit : raft.lastIndex;
+    // A follower cannot know which of its entries are committed already, nor a leader which announced ones (rule F6).
+    return raft.role === 'leader' ? raft.commitBound : raft.lastIndex;
   }
 
   /** The monotonic clock stops while the machine is suspended, and the wall clock may be set back. */

@@ -4,15 +4,21 @@
  * the cluster its quorum.
  */
 import type { Raft } from '../../raft/contract.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex, Term } from '../../wire/entry.ts';
 
 export class CatchUp {
   /** The index to reach; null until a leader is heard. */
   #target: LogIndex | null = null;
+  #term: Term = 0;
 
-  /** A leader confirmed by a quorum has committed up to `commit`. */
-  heard(commit: LogIndex): void {
-    this.#target ??= commit;
+  /**
+   * A leader confirmed by a quorum knows of no commit after `bound`. That entry may be lost with the leader (rule F6), so
+   * a later one can lower the target.
+   */
+  heard(bound: LogIndex, term: Term): void {
+    if (term <= this.#term) return;
+    this.#term = term;
+    this.#target = Math.min(this.#target ?? bound, bound);
   }
 
   /** Describes why the node has not caught up, or returns ''. */

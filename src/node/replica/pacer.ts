@@ -2,7 +2,8 @@
  * Batches a leader's messages, because one message costs as much as dozens of writes. To Raft this
  * is just network delay.
  * A commit notice (a heartbeat that only advances the commit index) waits one loop iteration,
- * because the next append usually follows and carries the same index.
+ * because the next append usually follows and carries the same index. An announcement of the
+ * leader's sync (rule F2) never waits, because a caller on that follower does.
  * Under steady load, appends go immediately only to the fastest followers that form a majority. The
  * others get merged appends every `sendGatherMs`, and so also sync less often. If a fast follower
  * stalls, another overtakes and replaces it. The heartbeats that confirm reads are paced in the
@@ -67,6 +68,8 @@ export class Pacer {
     if (type === MessageType.append) this.#append(this.#follower(to), message);
     else if (type === MessageType.heartbeat && message.session !== 0)
       this.#heartbeat(this.#follower(to), message);
+    else if (type === MessageType.heartbeat && message.index > 0)
+      this.#announce(this.#follower(to), message);
     else if (type === MessageType.heartbeat) {
       const follower = this.#follower(to);
       follower.notice = message;
@@ -159,6 +162,14 @@ export class Pacer {
     follower.heartbeat = mayWait ? heartbeat : null;
     if (mayWait) this.#releaseLater();
     else this.#options.send(heartbeat);
+  }
+
+  /** The announcement has the commit index too, and is useless without the delayed appends. */
+  #announce(follower: Follower, announcement: Message): void {
+    follower.notice = null;
+    follower.steadyFor = 0;
+    this.#release(follower);
+    this.#options.send(announcement);
   }
 
   /** Returns whether the load is steady. */

@@ -123,7 +123,7 @@ export class Replica {
       timers: platform.timers,
       durations: options.monitor?.applies,
       gatherMs: limits.applyGatherMs,
-      isAwaited: () => this.raft.role === 'leader' || this.#hasReaders(),
+      isAwaited: () => this.raft.role === 'leader' || this.#isAwaited(),
       apply: this.#verifyAndApply.bind(this),
       wake,
     });
@@ -233,7 +233,7 @@ export class Replica {
       timers: platform.timers,
       now: () => this.clock.now(),
       membership: () => this.raft.membership,
-      isAwaited: () => this.#hasReaders() || this.proposals.pending > 0,
+      isAwaited: () => this.#isAwaited(),
       send: hooks.send,
     });
   }
@@ -253,6 +253,11 @@ export class Replica {
   /** Whether the applied state is empty or from an old release, and has not reached the lowest level at which nodes serve. */
   get isBelowFloor(): boolean {
     return this.stateMachine.level < LEVEL_FLOOR;
+  }
+
+  /** Whether every member supports rules F1 to F8. */
+  get #hasShortcuts(): boolean {
+    return this.stateMachine.level >= Since.followerQuorums;
   }
 
   get stopped(): boolean {
@@ -450,7 +455,7 @@ export class Replica {
 
   #deliverMessages(): void {
     const now = this.#measuredMs();
-    if (this.stateMachine.level >= Since.followerQuorums) this.raft.enableShortcuts();
+    if (this.#hasShortcuts) this.raft.enableShortcuts();
     for (const message of this.#inbox) {
       const isFromLeader = message.from === this.raft.leader;
       if (isFromLeader) this.#electionHold.heardLeader();
@@ -575,12 +580,15 @@ export class Replica {
     // A follower's reads leave time for the writes of other databases too.
     const isFromOtherNode = writes === null && hasCommands(entry);
     if (isFromOtherNode && queues.isShared) queues.active(databaseOfRecord(entry.bytes));
-    const onOutcome =
-      writes &&
-      ((ordinal: number, outcome: CommandOutcome): void => {
-        if (outcome.ok) this.proposals.answer(writes[ordinal]!, outcome);
-        else this.proposals.failed(writes[ordinal]!, outcome);
-      });
+    const mayBeForwarded = isFromOtherNode && this.#hasShortcuts;
+    const onOutcome = writes
+      ? (ordinal: number, outcome: CommandOutcome): void => {
+          if (outcome.ok) this.proposals.answer(writes[ordinal]!, outcome);
+          else this.proposals.failed(writes[ordinal]!, outcome);
+        }
+      : mayBeForwarded
+        ? this.proposals.forwardedIn(entry)
+        : null;
     this.stateMachine.apply(entry, onOutcome, (error) => {
       // `done` adds this entry's time to `appliedMs`.
       const beforeMs = this.appliedMs;
@@ -656,7 +664,9 @@ export class Replica {
 
   // What reads wait for.
 
-  #hasReaders(): boolean {
+  /** Whether a caller on this node waits for entries. */
+  #isAwaited(): boolean {
+    if (this.proposals.pending > 0) return true;
     return this.reads.live.queries > 0 || this.applyWaiters.length > 0 || this.leases.own.isHeld;
   }
 

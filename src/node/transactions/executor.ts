@@ -185,7 +185,10 @@ export class Executor {
     }
   }
 
-  /** A quorum confirms the snapshot now for a read-only or local transaction, and at commit for others. */
+  /**
+   * A quorum confirms the snapshot now for a read-only or local transaction, and at commit for others. Theirs must already
+   * have the writes that followers have acknowledged (rule F6).
+   */
   #takeSnapshot(holder: Holder): void {
     const { applyWaiters, raft } = this.#host.replica;
     const take = (): void =>
@@ -194,7 +197,7 @@ export class Executor {
         else this.send(holder, { type: 'snapshotTaken', snapshot: snapshotOf(holder.machine) });
       });
     const isConfirmedNow = holder.mode === 'readonly' || this.#hooks.local !== undefined;
-    if (!isConfirmedNow) applyWaiters.wait(Math.max(this.floor, raft.commit), take);
+    if (!isConfirmedNow) applyWaiters.wait(Math.max(this.floor, raft.commitBound), take);
     else
       this.#whenFresh((error) =>
         error ? this.end(holder, transactionEnded(error.message)) : take(),

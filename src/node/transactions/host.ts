@@ -23,7 +23,7 @@ export interface Host {
     readonly stateMachine: ClusterMachine;
     readonly raft: Pick<
       Raft,
-      'term' | 'commit' | 'firstIndex' | 'lastIndex' | 'membership' | 'entries'
+      'term' | 'commitBound' | 'firstIndex' | 'lastIndex' | 'membership' | 'entries'
     >;
     readonly proposals: Pick<Proposals, Writing | Borrowing | 'wall'>;
     readonly reads: Pick<ReadGate, 'whenFresh'>;

@@ -6,6 +6,7 @@
 
 import { backoff } from '../../util/retry.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
+import { OwnCommands } from './own-commands.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 const MAX_FRAME_WRITES = 512;
@@ -32,6 +33,8 @@ export interface ForwardingOptions {
 }
 
 export class Forwarding {
+  /** The writes of `#sent` that this node may complete by itself. */
+  readonly commands: OwnCommands = new OwnCommands();
   readonly #options: ForwardingOptions;
   readonly #sent = new Map<number, PendingWrite>();
   /** Attempts that timed out, by request id. Their response may still arrive. */
@@ -68,6 +71,7 @@ export class Forwarding {
       write.forwardedAs = items[i]!.id;
       write.resendAt = now + this.#resendDelay(write);
       this.#sent.set(write.forwardedAs, write);
+      this.commands.add(write);
     });
     return true;
   }
@@ -93,6 +97,7 @@ export class Forwarding {
 
   forget(write: PendingWrite): void {
     this.#sent.delete(write.forwardedAs);
+    this.commands.delete(write);
     write.forwardedAs = 0;
   }
 

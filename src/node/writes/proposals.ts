@@ -3,14 +3,15 @@
  *
  * 1. `submit` checks the node's limits and encodes the write into the open batch of its database.
  * 2. `flush` runs in the replica's loop. A leader proposes each batch as one log entry; a follower forwards the writes.
- * 3. When the entry is applied, the replica calls `takeWaiters`, and then `answer` or `failed` for each write.
+ * 3. When the entry is applied, the replica calls `takeWaiters`, and then `answer` or `failed` for each write. A
+ *    follower gets its outcomes from `forwardedIn` or `forwardedOutcome`, whichever is first.
  *
  * Every command carries a session and a sequence number. A write that is in doubt after a leader change is therefore
  * resent, and still takes effect once (rules C1 to C3).
  */
 
 import type { Raft } from '../../raft/contract.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
+import type { OutcomeListener, StateMachine } from '../../state-machine/contract.ts';
 import { isDeferred, isPostponed } from '../../state-machine/sessions/deferral.ts';
 import { equalBytes } from '../../util/equal-bytes.ts';
 import { amendError, asQuorliteError, type Outcome, QuorliteError } from '../../util/error.ts';
@@ -24,6 +25,7 @@ import {
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import {
   ENTRY_SLOW,
+  type Entry,
   EntryKind,
   type LogIndex,
   type ReplicaId,
@@ -480,6 +482,9 @@ export class Proposals {
     if (preload === null) {
       for (const write of writes) write.attempts++;
     }
+    for (const { origin } of writes) {
+      if (origin !== 0) raft.awaitedBy(origin, entry.index);
+    }
     const proposed = { term: entry.term, queue, writes, isLastOfRound: false, requeued: false };
     this.#proposed.set(entry.index, proposed);
     return proposed;
@@ -516,6 +521,19 @@ export class Proposals {
     return writes;
   }
 
+  /**
+   * Returns the listener for an entry with writes that this node has forwarded, or null (rule F8). An error is left to the
+   * leader, because it may be that of another attempt, or mean that the write has not run yet.
+   */
+  forwardedIn(entry: Entry): OutcomeListener | null {
+    const writes = this.#forwarding.commands.findIn(entry);
+    if (writes === null) return null;
+    return (ordinal, outcome) => {
+      const write = writes.get(ordinal);
+      if (write && outcome.ok) this.forwardedOutcome(write.forwardedAs, outcome);
+    };
+  }
+
   /** Receives a write's error from the state machine. A write that has not run yet goes to the leader's gate. */
   failed(write: PendingWrite, outcome: CommandOutcome): void {
     if (!isDeferred(outcome) && !isPostponed(outcome)) {
@@ -543,7 +561,7 @@ export class Proposals {
     done(wasResent ? afterResend(write, outcome) : outcome);
   }
 
-  /** Handles the leader's response to a forwarded write. The write completes once this node has applied its entry. */
+  /** Handles the outcome of a forwarded write. The write completes once this node has applied its entry. */
   forwardedOutcome(id: number, outcome: CommandOutcome): void {
     const latest = this.#forwarding.takeCurrent(id);
     const write = latest ?? this.#forwarding.takeSuperseded(id);

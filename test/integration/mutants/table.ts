@@ -4,6 +4,7 @@ import { CORE } from './fields/core.ts';
 import { DATABASES } from './fields/databases.ts';
 import { DISKS } from './fields/disks.ts';
 import { DRIVERS } from './fields/drivers.ts';
+import { FOLLOWER_QUORUMS } from './fields/follower-quorums.ts';
 import { LINKS } from './fields/links.ts';
 import { LIVE_QUERIES } from './fields/live-queries.ts';
 import { LOG } from './fields/log.ts';
@@ -34,6 +35,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   'short-keys': SHORT_KEYS,
   reads: READS,
   'read leases': READ_LEASES,
+  'follower quorums': FOLLOWER_QUORUMS,
   'live queries': LIVE_QUERIES,
   membership: MEMBERSHIP,
   modules: MODULES,

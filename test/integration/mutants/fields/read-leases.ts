@@ -14,7 +14,7 @@ export const READ_LEASES: readonly Mutant[] = [
   {
     name: 'Q1: a follower does not wait for entries that may be committed',
     file: HELD,
-    find: "raft.role === 'leader' ? raft.commit : raft.lastIndex",
+    find: "raft.role === 'leader' ? raft.commitBound : raft.lastIndex",
     put: 'raft.commit',
     runs: leased([]),
   },
