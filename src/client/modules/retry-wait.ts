@@ -1,6 +1,6 @@
 /** The limits and retry policy of calls that wait indefinitely, such as listeners. */
 
-import type { QuorliteError } from '../../util/error.ts';
+import { amendError, type QuorliteError } from '../../util/error.ts';
 import type { Driver } from '../driver.ts';
 import { LocalError } from '../local-error.ts';
 
@@ -26,4 +26,12 @@ export async function waitToRetry(
   const isFinal = code === 'SHUTTING_DOWN' && clock.monotonicMs() - startedAt < RETRY_MS;
   if (isFinal || !(retryable || outcome === 'unknown' || outcome === 'applied')) throw error;
   await clock.pause(RETRY_MS, signal);
+}
+
+/** The error of a subscription that has no position yet. A retry would start it later, and skip the events in between. */
+export function notStarted(error: unknown): unknown {
+  if (!(error as QuorliteError).retryable) return error;
+  const hint =
+    'the subscription has not started: subscribe again, or pass after to wait for the cluster';
+  return amendError(error as QuorliteError, { hint });
 }

@@ -85,6 +85,39 @@ test('many new listeners all receive the write that follows them', async () => {
   expect(new Set(indexes)).toEqual(new Set([result!.index]));
 });
 
+test('a subscription without after fails if it cannot start, and one that has a position waits', async () => {
+  const { nodes, leader, pass } = founded('late start');
+  const writer = nodes.embedded(leader);
+  await drive(nodes.world, writer.settings.set({ changeMs: 600_000 }));
+  const { index } = await drive(nodes.world, writer.execute('CREATE TABLE t (n)'));
+  const client = nodes.connect([leader]);
+  const { name } = nodes.world.processes.at(-1)!;
+  const subscribe = (after?: number) =>
+    [client.listen('t', { after }), client.changes({ after })].map((events) =>
+      events.next().then(
+        ({ value }) => value.index,
+        (error) => error,
+      ),
+    );
+  const write = async () => {
+    const steps = [{ topic: 't', notify: 1 }, { sql: 'INSERT INTO t VALUES (1)' }];
+    return (await drive(nodes.world, writer.txn(steps)))[0]!.index;
+  };
+  const started = subscribe();
+  await pass(1000);
+  nodes.world.network.isolate(name);
+  const [positioned, late] = [subscribe(index), subscribe()];
+  const duringOutage = await write();
+  await pass(15_000);
+  nodes.world.network.healAll();
+  await pass(15_000);
+  await write();
+  const failure = { retryable: true, hint: expect.stringContaining('pass after') };
+  expect(await drive(nodes.world, Promise.all(late))).toMatchObject([failure, failure]);
+  const waited = await drive(nodes.world, Promise.all([...started, ...positioned]));
+  expect(waited).toEqual(Array(4).fill(duringOutage));
+});
+
 test('a listener leaves a node that is cut off from the others', async () => {
   const { nodes, leader, follower, pass } = founded('listeners leave');
   const first = nodes.connect([follower], { followLeader: false }).listen('t').next();

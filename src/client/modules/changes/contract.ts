@@ -97,7 +97,7 @@ export interface ChangeFeed {
    * feed.
    *
    * The iterator reconnects after node failures. It throws `INDEX_GONE` if changes after its position have expired, and
-   * `NOT_SUPPORTED` if the feed is disabled.
+   * `NOT_SUPPORTED` if the feed is disabled. Without `after`, it throws if no node accepts the subscription within 10 s.
    *
    * @example
    * for await (const { id, changes } of db.changes({ tables: ['orders'], after })) await handle(changes);

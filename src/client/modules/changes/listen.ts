@@ -4,7 +4,7 @@ import type { QuorliteError } from '../../../util/error.ts';
 import { afterId, logIndexOf, positionArgs } from '../../../wire/modules/positions.ts';
 import type { Driver } from '../../driver.ts';
 import type { IntegerMode } from '../../statements.ts';
-import { waitToRetry } from '../retry-wait.ts';
+import { notStarted, waitToRetry } from '../retry-wait.ts';
 import type { ChangeEvent, ChangeOptions, ReadPage } from './contract.ts';
 import { decodePage } from './decode.ts';
 
@@ -35,9 +35,10 @@ export async function* follow<T>(
   let yieldedAt = clock.monotonicMs();
   for (let pending = first; ; pending = page(after, WAIT_MS)) {
     const sentAt = clock.monotonicMs();
-    const rows = await confirmed(pending, page, after).catch((error) =>
-      waitToRetry(error, sentAt, clock, signal),
-    );
+    const rows = await confirmed(pending, page, after).catch((error) => {
+      if (after === null) throw notStarted(error);
+      return waitToRetry(error, sentAt, clock, signal);
+    });
     if (!rows) continue;
     const { events, reached } = decodePage(rows, tables, integers);
     yield* events as readonly ChangeEvent<T>[];

@@ -61,7 +61,8 @@ export interface Topics {
   ): Promise<{ readonly index: number }>;
   /**
    * Subscribes to a topic. Events arrive in log order, at least once. The iterator reconnects after node failures. It
-   * throws `INDEX_GONE` if events after its position have expired.
+   * throws `INDEX_GONE` if events after its position have expired. Without `after`, it throws if no node accepts the
+   * subscription within 10 s.
    *
    * @example
    * for await (const { id, value } of db.listen<Order>('orders', { after })) await handle(value);

@@ -1,7 +1,7 @@
 /** The long-polling loop of a topic subscription. It resumes after failures. */
 import { afterId, logIndexOf } from '../../../wire/modules/positions.ts';
 import type { Driver } from '../../driver.ts';
-import { waitToRetry } from '../retry-wait.ts';
+import { notStarted, waitToRetry } from '../retry-wait.ts';
 
 /** Duration of one long poll. The response advances the position even if nothing was published. */
 const WAIT_MS = 20_000;
@@ -43,12 +43,13 @@ export async function* follow<T>(
   first: Promise<Page>,
 ): AsyncGenerator<TopicEvent<T>, void, undefined> {
   let after = from;
-  for (let pending = first; ; pending = page(after, after === null ? 0 : WAIT_MS)) {
+  for (let pending = first; ; pending = page(after, WAIT_MS)) {
     const sentAt = clock.monotonicMs();
     let rows: Page = [];
     try {
       rows = await pending;
     } catch (error) {
+      if (after === null) throw notStarted(error);
       await waitToRetry(error, sentAt, clock, signal);
     }
     for (const [id, value, ...series] of rows as readonly EventRow[]) {
