@@ -191,7 +191,7 @@ test.skipIf(!existsSync(MINIFLARE))(
       wideArray: expect.stringContaining('[1,0,0,1]'),
       dataView: expect.stringContaining('[1,2]'),
       loneSurrogate: 'D1_ERROR',
-      dollars: '[[2,1]]',
+      dollars: 'D1_ERROR',
       infiniteResult: '[["Infinity"]]',
       negativeZeroResult: '[["-0"]]',
     };
@@ -209,6 +209,16 @@ test.skipIf(!existsSync(MINIFLARE))(
     expect(await tour(d1(project.client, { dialect: 'd1' }))).toEqual(await inWorkerd(tour));
   },
 );
+
+test('$2 before $1 is refused unless a dialect says which value it takes', async () => {
+  const select = (sql: string, dialect?: 'd1' | 'quorlite') =>
+    d1(project.client, { dialect }).prepare(sql).bind('a', 'b').raw();
+  await expect(select('SELECT $2, $1')).rejects.toThrow(/^D1_ERROR: .*write \?2/);
+  expect(await select('SELECT $2, $1', 'd1')).toEqual([['a', 'b']]);
+  expect(await select('SELECT $2, $1', 'quorlite')).toEqual([['b', 'a']]);
+  expect(await select("SELECT '$2', $1, $2, $1")).toEqual([['$2', 'a', 'b', 'a']]);
+  expect(await select('SELECT ?2, ?1')).toEqual([['b', 'a']]);
+});
 
 test('a misspelt double-quoted column is an error by default, not a string', async () => {
   await expect(DB.prepare('SELECT "w" FROM t').all()).rejects.toThrow('no such column');

@@ -260,7 +260,7 @@ describe("compared with Prisma's libSQL adapter", () => {
       expect(await outcomes(ours, calls)).toEqual(expected);
       const swapped = ['SELECT $2 || $1 AS v', 'a', 'b'];
       expect(await theirs.$queryRawUnsafe(...swapped)).toEqual([{ v: 'ab' }]);
-      expect(await ours.$queryRawUnsafe(...swapped)).toEqual([{ v: 'ba' }]);
+      await expect(ours.$queryRawUnsafe(...swapped)).rejects.toThrow('write ?2');
     },
   );
 

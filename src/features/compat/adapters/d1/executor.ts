@@ -31,7 +31,8 @@ const DOUBLE_QUOTED_MAX = 100;
 export interface D1Options extends StatementDefaults {
   /**
    * With `'d1'`, statements and scripts follow D1's rules for double-quoted strings, PRAGMAs, `$1`, `last_insert_rowid()` and
-   * `meta.changes`. Default: `'d1'` with a binding, and `'quorlite'` with a client.
+   * `meta.changes`. Default: `'d1'` with a binding, and `'quorlite'` with a client. The latter default refuses `$2` before
+   * `$1`, because the dialects bind them differently.
    */
   readonly dialect?: 'd1' | 'quorlite' | undefined;
   /**
@@ -104,16 +105,18 @@ export class Executor {
   /** Runs the statements atomically, and returns one result for each. */
   async send(list: readonly Bound[]): Promise<StatementOutput[]> {
     const start = performance.now();
-    const groups = list.map((bound) => statementsOf(bound, this.#options.dialect === 'd1'));
-    const results = await this.atomically(groups.flat()).catch((error) =>
-      throwAsD1(error, 'D1_ERROR'),
-    );
-    const duration = performance.now() - start;
-    let end = 0;
-    return groups.map((group) => {
-      end += group.length;
-      return this.#toResult(group, results.slice(end - group.length, end), duration);
-    });
+    try {
+      const groups = list.map((bound) => statementsOf(bound, this.#options.dialect));
+      const results = await this.atomically(groups.flat());
+      const duration = performance.now() - start;
+      let end = 0;
+      return groups.map((group) => {
+        end += group.length;
+        return this.#toResult(group, results.slice(end - group.length, end), duration);
+      });
+    } catch (error) {
+      throwAsD1(error, 'D1_ERROR');
+    }
   }
 
   /** Runs single statements in one transaction. */
@@ -228,13 +231,13 @@ function changesSchema({ sql }: OrmStatement): boolean {
 /** Splits multi-statement SQL. The last statement gets the parameters. */
 export function statementsOf(
   { statement: sql, params }: Bound,
-  isD1: boolean = false,
+  dialect?: D1Options['dialect'],
 ): OrmStatement[] {
   const statements: OrmStatement[] = [];
   for (let from = 0; ; ) {
     const end = endOfStatement(sql, from);
     if (skipBlank(sql, end, true) === sql.length)
-      return [...statements, { sql: withPositions(sql.slice(from), isD1), params }];
+      return [...statements, { sql: withPositions(sql.slice(from), dialect), params }];
     statements.push({ sql: sql.slice(from, end), params: [] });
     from = end;
   }

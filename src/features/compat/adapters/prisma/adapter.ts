@@ -88,14 +88,15 @@ function queryable(
   runner: Runner,
   format: TimestampFormat,
 ): PrismaQueryable {
-  async function send(sql: string, params: readonly unknown[]): Promise<ArrayResult> {
+  async function send(given: string, params: readonly unknown[]): Promise<ArrayResult> {
+    const sql = withPositions(given);
     if (!hasWholeNumber(params)) return runner.run(sql, params);
     const known = runner === connection ? bindingOfCall(connection) : bindingOf(connection);
     return runner.run(sql, bindNumbers(params, typeof known === 'string' ? known : await known));
   }
   function run({ sql, args, argTypes }: PrismaQuery): Promise<ArrayResult> {
     const params = args.map((value, i) => toParameter(value, argTypes[i]?.scalarType, format));
-    return send(withPositions(sql), params).catch(throwAsPrisma);
+    return send(sql, params).catch(throwAsPrisma);
   }
   return {
     provider: 'sqlite',
