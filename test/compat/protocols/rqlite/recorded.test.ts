@@ -21,6 +21,8 @@ interface Server {
   readonly asked: { path: string; body: string; authorization: string | undefined }[];
   /** The response to `/nodes`. */
   nodes: Reply;
+  /** The release that every response names. Null hides it, as a browser does. */
+  version: string | null;
   close(): void;
 }
 
@@ -53,6 +55,7 @@ async function serve(...replies: Reply[]): Promise<Server> {
       reply = replies[count - 1] ?? replies.at(-1)!;
     }
     response.setHeader('connection', 'close');
+    if (server.version !== null) response.setHeader('x-rqlite-version', server.version);
     if (typeof reply === 'string') response.end(reply);
     else reply(response);
   });
@@ -62,6 +65,7 @@ async function serve(...replies: Reply[]): Promise<Server> {
     url,
     asked: [],
     nodes: status(401),
+    version: 'v10.2.7',
     close: () => http.close().closeAllConnections(),
   };
   onTestFinished(server.close);
@@ -117,6 +121,28 @@ test('requests have the expected path, body and consistency level', async () => 
     'linearizable',
   ]);
 });
+
+test.for([
+  ['v7.21.4', 'strong'],
+  ['v8.9.0', 'strong'],
+  ['v8.32.1', 'strong'],
+  ['unknown', 'strong'],
+  [null, 'strong'],
+  ['v8.33.0', 'linearizable'],
+  ['v9.0.0', 'linearizable'],
+  ['10', 'linearizable'],
+] as const)(
+  'a linearizable read from a leader of release %s has the level %s',
+  async ([version, level]) => {
+    const leader = await serve(ROWS);
+    leader.version = version;
+    const follower = await serve(status(301, '', { location: leader.url }));
+    const db = clientOf([follower]);
+    await db.query('SELECT 1');
+    await db.query('SELECT 1', [], { consistency: 'stale' });
+    expect(leader.asked.map(({ path }) => /level=(\w+)/.exec(path)![1])).toEqual([level, 'none']);
+  },
+);
 
 test('repeated row counts, booleans and missing values are normalized', async () => {
   const db = clientOf([

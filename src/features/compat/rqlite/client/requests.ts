@@ -70,6 +70,8 @@ export class Exchange {
   readonly #login: string | TokenSource | undefined;
   /** The discovery request of each node that has not failed since. */
   readonly #greetings = new Map<string, Promise<void>>();
+  /** The nodes that reported a release with linearizable reads in their last discovery request. */
+  readonly #linearizable = new Set<string>();
   /** Each ends a running call or discovery request. */
   readonly #running = new Set<() => void>();
   #forwardsUntil = 0;
@@ -124,12 +126,15 @@ export class Exchange {
   }
 
   async #attempt(request: RunningRequest, attempt: Attempt): Promise<RqliteResponse> {
-    const { path, body, writes } = request;
+    const { body, writes } = request;
     const inDoubt = writes ? 'unknown' : 'not-applied';
     for (let redirects = 0; ; redirects++) {
       attempt.isSent = false;
       const url = await this.#greeted(attempt);
       attempt.isSent = true;
+      const path = this.#linearizable.has(url)
+        ? request.path
+        : request.path.replace('level=linearizable', 'level=strong');
       const wantsRedirect =
         this.#follows && body !== null && this.#clock.monotonicMs() >= this.#forwardsUntil;
       const silence = writes ? undefined : this.#watch(request, attempt, url);
@@ -236,6 +241,7 @@ export class Exchange {
     try {
       const sender = { token: login, signal: request.signal, isOver: false };
       const { response, text } = await this.#fetch(url, GREETING_PATH, null, sender, 'not-applied');
+      if (hasLinearizableReads(response)) this.#linearizable.add(url);
       if (this.#follows && response.ok) this.#nodes.learn(url, text);
     } finally {
       timers.cancel(timer);
@@ -281,7 +287,14 @@ export class Exchange {
   #failed(url: string): void {
     this.#nodes.failed(url);
     this.#greetings.delete(url);
+    this.#linearizable.delete(url);
   }
+}
+
+/** rqlite takes an unknown level for `weak`. It added `linearizable` in 8.32, and corrected it in that release's patches. */
+function hasLinearizableReads({ headers }: Response): boolean {
+  const [, major, minor] = /^v?(\d+)(?:\.(\d+))?/.exec(headers.get('x-rqlite-version') ?? '') ?? [];
+  return Number(major) > 8 || (Number(major) === 8 && Number(minor) >= 33);
 }
 
 function userOf(login: string): string {
