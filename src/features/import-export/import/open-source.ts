@@ -3,7 +3,7 @@
 import type { ImportFile, ImportFormat, ImportOptions } from '../../../client/import-contract.ts';
 import { foldCase } from '../../../sql/names.ts';
 import { crc32c } from '../../../util/crc32c.ts';
-import { badRequest, QuorliteError } from '../../../util/error.ts';
+import { badRequest } from '../../../util/error.ts';
 import { blocksOf, type Part } from './blocks.ts';
 import type { ClusterClient } from './cluster-client.ts';
 import { openCsv } from './csv/source.ts';
@@ -11,7 +11,7 @@ import { formatOf } from './detect-format.ts';
 import { openFolder } from './folder.ts';
 import { openJson } from './json/source.ts';
 import { FORMAT_NAMES } from './option-specs.ts';
-import { misplacedOption } from './options.ts';
+import { MisplacedOptionError, misplacedOption } from './options.ts';
 import { piecesOf, type Source, type SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
 import { checkAddedDefaults } from './sqlite/added-defaults.ts';
@@ -60,12 +60,9 @@ export async function openInput(
   const misplaced = misplacedOption(options, format);
   if (misplaced !== undefined) {
     const what = format === 'xlsx' ? 'a zip archive or Excel workbook' : FORMAT_NAMES[format];
-    throw new QuorliteError(
-      'BAD_REQUEST',
+    throw new MisplacedOptionError(
       `\`${misplaced}\` does not apply to ${name}, which is ${what}`,
-      {
-        hint: misplaced === 'table' ? 'to select tables, use `only`' : undefined,
-      },
+      misplaced === 'table' ? 'to select tables, use `only`' : undefined,
     );
   }
   if (wal?.size && format !== 'sqlite')

@@ -2,7 +2,7 @@
 
 import type { ImportFormat, ImportOptions } from '../../../client/import-contract.ts';
 import { didYouMean } from '../../../util/did-you-mean.ts';
-import { badRequest } from '../../../util/error.ts';
+import { badRequest, QuorliteError } from '../../../util/error.ts';
 import { FORMAT_OPTIONS, OPTION_SPECS, type OptionSpec, ROW_OPTIONS } from './option-specs.ts';
 
 /** The options that have no string form, with their `typeof`. */
@@ -32,6 +32,13 @@ export function checkOptions(options: ImportOptions): void {
     const wanted =
       name in OTHERS ? `of type ${OTHERS[name]}` : wantedFor(OPTION_SPECS[name]!, value);
     if (wanted !== null) throw badRequest(`\`${name}\` must be ${wanted}`);
+  }
+}
+
+/** An option does not apply to the input. The command line reports it as a usage error. */
+export class MisplacedOptionError extends QuorliteError {
+  constructor(message: string, hint?: string) {
+    super('BAD_REQUEST', message, { hint });
   }
 }
 

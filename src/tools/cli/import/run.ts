@@ -7,6 +7,7 @@ import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Client } from '../../../client/contract.ts';
 import type { ImportFile, ImportOptions } from '../../../client/import-contract.ts';
+import { MisplacedOptionError } from '../../../features/import-export/import/options.ts';
 import { watchForWriters } from '../../../features/import-export/servers/file-in-use.ts';
 import {
   type OpenFile,
@@ -79,10 +80,10 @@ export async function importFile(
   } catch (error) {
     report.clear();
     if (!(error instanceof QuorliteError)) throw error;
-    throw amendError(error, {
-      message: forTerminal(error.message),
-      hint: error.hint && forTerminal(error.hint),
-    });
+    const message = forTerminal(error.message);
+    const hint = error.hint && forTerminal(error.hint);
+    if (error instanceof MisplacedOptionError) throw new UsageError(message, hint);
+    throw amendError(error, { message, hint });
   }
 }
 

@@ -28,7 +28,14 @@ test('CLI errors name the relevant flags, and the flags take effect', async () =
   writeFileSync(path, 'a\tb\nx\\ny\t\\N\nz\n');
   expect((await cli('import', path)).stderr).toMatch(/--escapes.*--no-escapes/);
   expect((await cli('import', path, '--escapes')).stderr).toContain('--ragged');
-  expect((await cli('import', path, '--sheet', 'x')).stderr).toContain('--sheet does not apply');
+  for (const [flag, ...rest] of [
+    ['--sheet', 'x'],
+    ['--delimiter', ';', '--pages'],
+  ])
+    expect(await cli('import', path, flag!, ...rest)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`${flag} does not apply`),
+    });
   await ok('import', path, '--escapes', '--ragged');
   expect(await values(db, 'SELECT * FROM t')).toEqual(['x\ny', null, 'z', null]);
 });

@@ -15,6 +15,7 @@ import type { LogIndex } from '../../../../wire/entry.ts';
 import { PageCommitWriter } from '../../../../wire/page-commit-writer.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ROW_OPTIONS } from '../option-specs.ts';
+import { MisplacedOptionError } from '../options.ts';
 import { doesNotFit } from '../plan/required-settings.ts';
 import { yieldingFile } from '../source.ts';
 import { hasUnbuiltIndexes } from '../vector-indexes.ts';
@@ -139,7 +140,7 @@ async function openPages(
     (name) => options[name as keyof ImportOptions] !== undefined,
   );
   if (misplaced !== undefined || (options.format ?? 'sqlite') !== 'sqlite')
-    throw badRequest(
+    throw new MisplacedOptionError(
       `\`${misplaced ?? 'format'}\` does not apply to \`pages\`, which copies a whole SQLite file`,
     );
   if (options.existing === 'append') throw badRequest('`pages` cannot append to a database');
