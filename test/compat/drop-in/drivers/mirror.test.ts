@@ -327,7 +327,6 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     expect(readFileSync(path).equals(before)).toBe(true);
 
     await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('Command failed');
-    withSqlite(path, WRITE);
     const app = startApplication(cwd, env);
     expect(await app.run(`return values('a.db')`)).toEqual(['old', 'new']);
     // A copy would lack the data, and a change would not reach it.
@@ -343,12 +342,31 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
         message: expect.stringContaining('file fetch'),
       });
     await app.end();
-    expect(app.stderr).toContain('changed outside the cluster');
+
+    // The database lacks another program's write.
+    withSqlite(path, WRITE);
+    const { message } = await startApplication(cwd, env).failure(`return values('a.db')`);
+    expect(message).toMatch(
+      /changed or replaced outside the application.*file fetch.*file import/s,
+    );
 
     await fileCommand(cwd, env, 'fetch', 'a.db');
     expect(withSqlite(path)).toEqual(['old', 'new']);
     await runOnce(cwd, env, `fs.rmSync('a.db')`);
     expect(await node.client.databases.list({ prefix: 'a.db' })).toEqual([]);
+  });
+
+  test("an import keeps another program's write to the file of a database without a mirror", async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    await node.client.databases.create('a.db');
+    await node.client.database('a.db').batch(CREATE);
+    expect(await runOnce(cwd, env, `return withFile('a.db', valuesOf)`)).toEqual(['old']);
+    withSqlite(join(cwd, 'a.db'), "CREATE TABLE t (value); INSERT INTO t VALUES ('outside')");
+    const { message } = await startApplication(cwd, env).failure(`return values('a.db')`);
+    expect(message).toContain('file import');
+    await fileCommand(cwd, env, 'import', 'a.db');
+    expect(await runOnce(cwd, env, `return values('a.db')`)).toEqual(['outside']);
   });
 
   test('a client downloads only the pages that have changed', async () => {

@@ -6,7 +6,7 @@ import { stateOf } from '../../../mirror/sidecar.ts';
 import type { Host } from '../host.ts';
 import type { Provisioner } from '../provision.ts';
 import type { Location } from './locator.ts';
-import { command } from './messages.ts';
+import { changedOutside, command } from './messages.ts';
 
 export interface Opening {
   readonly host: Host;
@@ -14,11 +14,15 @@ export interface Opening {
   readonly isReadOnly: boolean;
 }
 
-/** Records the file's state at its first opening. Returns the messages for the operator. */
+/**
+ * Records the file's state at its first opening. Returns the messages for the operator. Throws `CONFIG_INVALID` if another program
+ * has written to the file since.
+ */
 export function reportUntouched(location: Location, opening: Opening): string[] {
   const { path, name, cluster, id, sidecar, record, found } = location;
   const { host, wasImported, isReadOnly } = opening;
-  const isRecorded = record?.path === path && record.id === id && record.cluster === cluster;
+  const isRecorded =
+    !wasImported && record?.path === path && record.id === id && record.cluster === cluster;
   try {
     // For programs that test whether their file exists.
     if (found.kind === 'missing' && !isReadOnly) {
@@ -33,11 +37,7 @@ export function reportUntouched(location: Location, opening: Opening): string[] 
     // The disk may be read-only, which the database is not.
   }
   if (found.kind === 'missing' || found.kind === 'empty') return [];
-  if (isRecorded && record.state !== stateOf(path)) {
-    return [
-      `${path} was changed outside the cluster, and the application does not see that change. To keep the database ${name}, run: ${command('file', 'fetch', path)}; to replace it with the file, run: ${command('file', 'import', path)}`,
-    ];
-  }
+  if (isRecorded && record.state !== stateOf(path)) throw changedOutside(path, name);
   const where = wasImported ? 'It was imported into' : 'The application uses';
   const copy = command('export', `${path}.export.db`, ...host.exportArguments, '--database', name);
   return [
