@@ -70,7 +70,12 @@ export class DriverProcess {
     const { cwd, env, command = COMMAND, program = PROGRAM } = options;
     this.#child = spawn(command[0]!, [...command.slice(1), program], {
       cwd,
-      env: { ...process.env, TMPDIR: join(cwd, 'tmp'), ...withDeclarations(env) },
+      env: {
+        ...process.env,
+        TMPDIR: join(cwd, 'tmp'),
+        QUORLITE_APPLICATION: 'test',
+        ...withDeclarations(env),
+      },
     });
     this.#child.stdin!.on('error', () => {});
     this.#child.stderr!.setEncoding('utf8').on('data', (text) => {

@@ -56,7 +56,10 @@ const APPLICATIONS = [
   openclaw,
 ];
 const RUNS = APPLICATIONS.map((application) => {
-  const settings: Environment = { QUORLITE_REPLICATED_FILES: application.databases };
+  const settings: Environment = {
+    QUORLITE_APPLICATION: application.name,
+    QUORLITE_REPLICATED_FILES: application.databases,
+  };
   return { title: application.name, application, settings };
 });
 const OLD_TITLES = ['old 1', 'old 2'];

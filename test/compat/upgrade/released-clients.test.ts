@@ -82,7 +82,12 @@ if (ciOrCampaign(false, true))
     const { url, upgrade } = await startHeld();
     const old = new DriverProcess({
       cwd: scratchDirectory(),
-      env: { ...NO_DECLARATIONS, QUORLITE_REPLICATED_FILES: 'a.db', QUORLITE_URL: url },
+      env: {
+        ...NO_DECLARATIONS,
+        QUORLITE_REPLICATED_FILES: 'a.db',
+        QUORLITE_URL: url,
+        QUORLITE_APPLICATION: undefined,
+      },
       program: join(ROOT, 'test/support/file-program.mjs'),
       command: [...NODE_24.command, '--import', register],
     });

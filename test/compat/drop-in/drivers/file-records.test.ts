@@ -7,6 +7,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -35,6 +36,7 @@ import { MAIN } from '../../../support/process-cluster.ts';
 import { type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
 
 const DECLARED = { QUORLITE_REPLICATED_FILES: '*.db' };
+const UNNAMED = { QUORLITE_APPLICATION: undefined };
 const KEY = { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) };
 /** Deno also has its own calls for listings. */
 const RUNTIMES = ciOrCampaign<ServerRuntime['name'][]>(['deno'], ['node 24', 'deno', 'bun']).map(
@@ -125,7 +127,11 @@ describeFiles('the records of files', () => {
 
   test('nor does a file whose path ends like a record, unless both are declared under a certain root', async () => {
     const { env: cluster, node } = await startCluster();
-    const declaring = (files: string) => ({ ...cluster, QUORLITE_REPLICATED_FILES: files });
+    const declaring = (files: string) => ({
+      ...cluster,
+      ...UNNAMED,
+      QUORLITE_REPLICATED_FILES: files,
+    });
     await runOnce(packageNamed('shop'), declaring('a.db'), `add('a.db', 1)`);
     const cwd = scratchDirectory();
     const root = join(cwd, 'app');
@@ -144,16 +150,17 @@ describeFiles('the records of files', () => {
     expect((await workspace.failure(openIn('app'))).message).toContain('may be the file of');
     expect(await runOnce(packageNamed('shop'), both, openIn('one'))).toEqual([]);
     const withRoot = { ...both, QUORLITE_ROOT: '.' };
-    expect(await runOnce(scratchDirectory(), withRoot, openIn('two'))).toEqual([]);
+    expect(await runOnce(packageNamed('workspace'), withRoot, openIn('two'))).toEqual([]);
   });
 
   test('a second application does not get the database of the first', async () => {
-    const { env, node } = await startCluster();
+    const { env: cluster, node } = await startCluster();
+    const env = { ...cluster, ...UNNAMED };
     const read = `return withFile('a.db', valuesOf)`;
-    // The first record has no application, like those of release 0.7.
-    await runOnce(scratchDirectory(), env, `add('a.db', 1)`);
+    // A command's record has no application, like those of release 0.7.
     const withMirror = scratchDirectory();
-    expect(await runOnce(withMirror, env, read)).toEqual([1]);
+    withSqlite(join(withMirror, 'a.db'), 'CREATE TABLE t (value); INSERT INTO t VALUES (1)');
+    await fileCommand(withMirror, env, 'import', 'a.db');
     writeFileSync(join(withMirror, 'package.json'), JSON.stringify({ name: 'wiki' }));
     const shop = packageNamed('shop');
     expect(await runOnce(shop, env, read)).toEqual([1]);
@@ -173,6 +180,30 @@ describeFiles('the records of files', () => {
     const sameFile = `return withFile(${JSON.stringify(join(shop, 'a.db'))}, valuesOf)`;
     const declared = { ...env, QUORLITE_REPLICATED_FILES: shop, QUORLITE_REPLACEABLE_FILES: '' };
     expect(await runOnce(blog, declared, sameFile)).toEqual([1]);
+  });
+
+  test('a client without a package name is identified by its root', async () => {
+    const { env: cluster } = await startCluster();
+    const env = { ...cluster, ...UNNAMED };
+    const read = `return withFile('a.db', valuesOf)`;
+    const root = realpathSync(scratchDirectory());
+    await runOnce(root, env, `add('a.db', 1)`);
+    for (const cwd of [scratchDirectory(), packageNamed('blog')]) {
+      const { message } = await startApplication(cwd, env).failure(`add('a.db', 2)`);
+      expect(message).toContain(`QUORLITE_APPLICATION=${root}`);
+    }
+    const instance = { ...env, QUORLITE_APPLICATION: root };
+    expect(await runOnce(scratchDirectory(), instance, read)).toEqual([1]);
+    // As on a new machine.
+    for (const name of ['a.db', 'a.db-quorlite']) rmSync(join(root, name), { recursive: true });
+    expect(await runOnce(root, env, read)).toEqual([1]);
+  });
+
+  test('a single node without a package name opens its files after a move', async () => {
+    const [before, after] = [scratchDirectory(), join(scratchDirectory(), 'moved')];
+    await runOnce(before, UNNAMED, `add('a.db', 1)`);
+    renameSync(before, after);
+    expect(await runOnce(after, UNNAMED, `return withFile('a.db', valuesOf)`)).toEqual([1]);
   });
 
   test('a client that has lost its URL starts no node', async () => {

@@ -92,6 +92,7 @@ function run(
   ];
   const variables = {
     ...process.env,
+    QUORLITE_APPLICATION: 'test',
     QUORLITE_URL: cluster.url,
     QUORLITE_REPLICATED_FILES: 'app.db',
     REMOTE: remote.url,

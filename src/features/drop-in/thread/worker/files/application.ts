@@ -7,7 +7,7 @@ import type { DatabaseNames } from '../../../names.ts';
 import type { Settings } from '../../protocol.ts';
 
 export class Application {
-  /** `QUORLITE_APPLICATION`, or else the name of the package in the root. */
+  /** `QUORLITE_APPLICATION`, or else the name of the package in the root, or else a client's root itself. */
   readonly name: string | undefined;
   readonly #packageName: string | undefined;
   readonly #names: DatabaseNames;
@@ -17,7 +17,10 @@ export class Application {
     this.#names = names;
     this.#settings = settings;
     this.#packageName = packageNameIn(names.root);
-    this.name = settings.env['QUORLITE_APPLICATION'] || this.#packageName;
+    const { env, isCommand } = settings;
+    // A node's cluster is the application's own, wherever its directory is moved.
+    const fallback = env['QUORLITE_URL'] && !isCommand ? names.root : undefined;
+    this.name = env['QUORLITE_APPLICATION'] || (this.#packageName ?? fallback);
   }
 
   /** The name for a record. An operator may run a command in any project. */
@@ -29,7 +32,7 @@ export class Application {
   isOfOther(path: string, { file }: DatabaseInfo): boolean {
     if (this.#names.prefix !== '' || this.#names.assigned.has(path)) return false;
     if (this.#settings.isCommand && this.name === undefined) return false;
-    return file?.application !== undefined && file.application !== this.name;
+    return file?.application !== undefined && file.application !== (this.name ?? this.#names.root);
   }
 
   /** Whether this root is known to correspond to the recorded one, as the directories of two releases do. */
