@@ -9,6 +9,8 @@ import {
   type SQLiteInsert,
   SQLiteInsertBuilder,
   type SQLiteSelect,
+  type SQLiteUpdate,
+  SQLiteUpdateBuilder,
   sqliteTable,
   text,
 } from 'drizzle-orm/sqlite-core';
@@ -152,6 +154,60 @@ test("INSERTs with every kind of default compile as in Drizzle's own dialect", (
       const query = kind === 1 ? into.select(sql`select ${1}`) : into.values(values as object[]);
       for (const add of added) add(query as unknown as SQLiteInsert);
       return query.toSQL();
+    });
+    expect(ours).toEqual(theirs);
+  }
+});
+
+test("UPDATEs with any clauses compile as in Drizzle's own dialect", () => {
+  let calls = 0;
+  const columns = () => ({
+    plainId: integer().primaryKey(),
+    json: text('a"b', { mode: 'json' }),
+    big: numeric({ mode: 'bigint' }),
+  });
+  const plain = sqliteTable('plain', columns());
+  const stamped = sqliteTable('stamped', {
+    counted: integer().$onUpdate(() => ++calls),
+    ...columns(),
+    changed: integer().$onUpdate(() => sql`abs(${calls})`),
+  });
+  const value = fc.constantFrom<unknown>(undefined, null, 0, 'a', sql`${3}`, sql.placeholder('p'));
+  const sets = fc.dictionary(
+    fc.constantFrom(...Object.keys(getTableColumns(stamped)), 'unknown'),
+    fc.oneof(value, fc.constant(null).map(() => plain.plainId)),
+    { minKeys: 1, maxKeys: 3 },
+  );
+  const clauses: ((query: SQLiteUpdate) => unknown)[] = [
+    (query) => query.where(eq(plain.plainId, 1)),
+    (query) => query.where(inArray(plain.plainId, select)),
+    (query) => query.returning(),
+    (query) => query.returning({ big: plain.big, nested: { id: table.someId } }),
+    (query) => query.returning({ id: plain.plainId, sum: sql`${plain.plainId} + ${1}` }),
+    (query) => query.from(table),
+    (query) => query.leftJoin(other, eq(other.someId, plain.plainId)),
+    (query) => query.orderBy(desc(plain.big)),
+    (query) => query.limit(0),
+  ];
+  const named = new QueryBuilder().$with('named').as(select);
+  const dialects = [Dialect, SQLiteAsyncDialect].map((one) => new one({ casing: 'snake_case' }));
+  const targets = [plain, stamped, alias(plain, 'aliased')];
+  const queries = fc.tuple(fc.nat(2), sets, fc.subarray(clauses, { maxLength: 3 }), fc.nat(9));
+  for (const [target, set, added, kind] of fc.sample(queries, { seed: 1, numRuns: 2000 })) {
+    const [ours, theirs] = dialects.map((dialect) => {
+      calls = 0;
+      try {
+        const withList = kind === 0 ? [named] : undefined;
+        const query = new SQLiteUpdateBuilder(targets[target]!, null!, dialect, withList).set(set);
+        for (const add of added) add(query as unknown as SQLiteUpdate);
+        const built = (query as unknown as { getSQL(): SQL }).getSQL();
+        const { sql, params } = dialect.sqlToQuery(built);
+        // The column of an aliased table is an endless tree of proxies.
+        const values = params.map((one) => (one instanceof Param ? one.value : one));
+        return { sql, values, tables: Reflect.get(built, 'usedTables') };
+      } catch (error) {
+        return (error as Error).message;
+      }
     });
     expect(ours).toEqual(theirs);
   }

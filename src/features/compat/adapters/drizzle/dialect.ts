@@ -21,6 +21,8 @@ import {
   SQLiteColumn,
   type SQLiteInsertConfig,
   type SQLiteSelectConfig,
+  type SQLiteTable,
+  type SQLiteUpdateConfig,
 } from 'drizzle-orm/sqlite-core';
 import { npmVersion } from 'drizzle-orm/version';
 import { requireDrizzle } from './version.ts';
@@ -29,6 +31,7 @@ requireDrizzle('quorlite/drizzle', npmVersion);
 
 /** Members of drizzle's dialect that its types leave out. */
 interface Clauses {
+  readonly casing: { getColumnCasing(column: Column): string };
   buildSelection(fields: SelectedFieldsOrdered, options: { isSingleTable: boolean }): SQL;
   buildOrderBy(orderBy: SQLiteSelectConfig['orderBy']): SQL | undefined;
   buildLimit(limit: SQLiteSelectConfig['limit']): SQL | undefined;
@@ -41,10 +44,19 @@ interface InsertTemplate {
   readonly columns: readonly (readonly [key: string, Column])[];
 }
 
+/** A column that an UPDATE can set, with the SQL before its value. */
+interface Assignment {
+  readonly key: string;
+  readonly column: Column;
+  readonly head: StringChunk;
+}
+
 const IS_ALIAS = Symbol.for('drizzle:IsAlias');
 const WHERE = new StringChunk(' where ');
 const OFFSET = new StringChunk(' offset ');
 const INSERT = new StringChunk('insert into ');
+const UPDATE = new StringChunk('update ');
+const SET = new StringChunk(' set ');
 const RETURNING = new StringChunk(' returning ');
 const COMMA = new StringChunk(', ');
 const NULL = new StringChunk('null');
@@ -57,6 +69,7 @@ export class Dialect extends core.SQLiteAsyncDialect {
   /** The SQL of each column in a single-table SELECT. */
   readonly #selected = new WeakMap<Column, string>();
   readonly #inserted = new WeakMap<Table, InsertTemplate>();
+  readonly #assignments = new WeakMap<Table, readonly Assignment[]>();
 
   override buildSelectQuery(config: SQLiteSelectConfig): SQL {
     const selection = isSimpleSelect(config) ? this.#selectionOf(config) : '';
@@ -68,7 +81,7 @@ export class Dialect extends core.SQLiteAsyncDialect {
     if (orderBy) pieces.push(clauses.buildOrderBy(orderBy));
     pieces.push(clauses.buildLimit(limit));
     if (offset) pieces.push(OFFSET, offset as SQLChunk);
-    return new SQL(pieces);
+    return statementOn(table as Table, pieces);
   }
 
   override buildInsertQuery(config: SQLiteInsertConfig): SQL {
@@ -81,8 +94,22 @@ export class Dialect extends core.SQLiteAsyncDialect {
       pieces.push(columns.map(([key, column]) => givenOrDefault(row[key], column)));
     }
     if (onConflict) pieces.push(...onConflict);
-    if (returning) pieces.push(RETURNING, this.#selection(returning));
-    return new SQL(pieces);
+    if (returning) pieces.push(RETURNING, this.#returned(returning));
+    return statementOn(table, pieces);
+  }
+
+  override buildUpdateQuery(config: SQLiteUpdateConfig): SQL {
+    if (!isSimpleUpdate(config)) return super.buildUpdateQuery(config);
+    const { table, set, where, returning } = config;
+    const pieces: SQLChunk[] = [UPDATE, table, SET];
+    for (const { key, column, head } of this.#assignments.get(table) ?? this.#update(table)) {
+      if (set[key] === undefined && column.onUpdateFn === undefined) continue;
+      if (pieces.at(-1) !== SET) pieces.push(COMMA);
+      pieces.push(head, (set[key] as SQLChunk) ?? chunkOf(column.onUpdateFn!(), column));
+    }
+    if (where) pieces.push(WHERE, where);
+    if (returning) pieces.push(RETURNING, this.#returned(returning));
+    return statementOn(table, pieces);
   }
 
   override sqlToQuery(query: SQL, source?: 'indexes'): QueryWithTypings {
@@ -96,8 +123,7 @@ export class Dialect extends core.SQLiteAsyncDialect {
     let selection = '';
     for (const field of Object.values(fields)) {
       if (!(field instanceof SQLiteColumn) || field.table !== table) return '';
-      const text = this.#selected.get(field) ?? this.#select(field);
-      selection = selection === '' ? text : `${selection}, ${text}`;
+      selection = this.#withColumn(selection, field);
     }
     return selection;
   }
@@ -106,6 +132,20 @@ export class Dialect extends core.SQLiteAsyncDialect {
     const { sql } = super.sqlToQuery(this.#selection([{ path: [], field }]));
     this.#selected.set(field, sql);
     return sql;
+  }
+
+  #returned(fields: SelectedFieldsOrdered): SQLChunk {
+    let selection = '';
+    for (const { field } of fields) {
+      if (!(field instanceof SQLiteColumn)) return this.#selection(fields);
+      selection = this.#withColumn(selection, field);
+    }
+    return new StringChunk(selection);
+  }
+
+  #withColumn(selection: string, field: SQLiteColumn): string {
+    const text = this.#selected.get(field) ?? this.#select(field);
+    return selection === '' ? text : `${selection}, ${text}`;
   }
 
   #selection(fields: SelectedFieldsOrdered): SQL {
@@ -121,6 +161,16 @@ export class Dialect extends core.SQLiteAsyncDialect {
     );
     this.#inserted.set(table, { head, columns });
     return { head, columns };
+  }
+
+  #update(table: SQLiteTable): readonly Assignment[] {
+    const { casing } = this as unknown as Clauses;
+    const assignments = Object.entries(getTableColumns(table)).map(([key, column]) => {
+      const head = new StringChunk(`${this.escapeName(casing.getColumnCasing(column))} = `);
+      return { key, column, head };
+    });
+    this.#assignments.set(table, assignments);
+    return assignments;
   }
 
   #sqlOf(piece: SQLChunk, params: unknown[]): string {
@@ -166,11 +216,32 @@ function isSimpleSelect(config: SQLiteSelectConfig): boolean {
   return !hasMore && !fieldsFlat && setOperators.length === 0;
 }
 
+/**
+ * An UPDATE with no other clauses than WHERE and RETURNING. It sets no column that has `$onUpdate`, because Drizzle's
+ * versions differ in whether they still call that function.
+ */
+function isSimpleUpdate(config: SQLiteUpdateConfig): boolean {
+  const { table, set, withList, from, joins, orderBy, limit } = config;
+  if (withList?.length || from || joins.length > 0 || orderBy || limit !== undefined) return false;
+  const columns = getTableColumns(table);
+  return Object.keys(set).every((key) => columns[key]?.onUpdateFn === undefined);
+}
+
+/** The constructor of `SQL` searches its chunks for tables, which costs more than compiling them. */
+function statementOn(table: Table, pieces: SQLChunk[]): SQL {
+  const statement: { queryChunks: SQLChunk[] } = new SQL([table]);
+  statement.queryChunks = pieces;
+  return statement as SQL;
+}
+
 function givenOrDefault(given: Param | SQL | undefined, column: Column): SQLChunk {
   if (given !== undefined && !(is(given, Param) && given.value === undefined)) return given;
   const make = column.defaultFn ?? column.onUpdateFn;
   if (make === undefined && (column.default ?? null) === null) return NULL;
-  const value = column.default ?? make!.call(column);
+  return chunkOf(column.default ?? make!.call(column), column);
+}
+
+function chunkOf(value: unknown, column: Column): SQLChunk {
   return is(value, SQL) ? value : new Param(value, column);
 }
 
