@@ -1,4 +1,4 @@
-/** Recognizes most sound leaf pages in WebAssembly, for the apply thread, where a statement may check millions of cells. */
+/** Recognizes most sound leaf pages in WebAssembly. A large statement checks millions of cells, and each interactive transaction thousands. */
 import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { LeafFilter } from '../sqlite/page-checks.ts';
 

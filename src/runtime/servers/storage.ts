@@ -2,6 +2,8 @@
  * Opens a node's storage on the server runtimes: log, checkpoints, identity and page scratch file.
  */
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
+import { createLeafFilter } from '../../../wasm/reader-thread/plain-leaves.ts';
+import { speedUpPageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import { keysIn } from '../../config/encryption.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Histogram } from '../../node/metrics/histogram.ts';
@@ -68,6 +70,7 @@ export function openStorageForTool(
 
 async function lockAndOpen(options: Omit<StorageOptions, 'raw' | 'decrypt'>): Promise<OpenStorage> {
   speedUpBytes();
+  speedUpPageChecks(createLeafFilter());
   const { resolved, changesKey } = options;
   const hasKeys = resolved.storage === 'file' && keysIn(resolved).length > 0;
   const code = hasKeys ? await import('./encryption.ts') : null;
