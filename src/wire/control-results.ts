@@ -47,14 +47,16 @@ export function decodeLockGrant([result]: readonly StatementResult[]): LockGrant
 export interface LoanGrant {
   /** The leader's date. */
   readonly wall: number;
+  /** Every earlier write is at or before this log index, which may not be committed yet. */
+  readonly index: number;
 }
 
-export function encodeLoanGrant({ wall }: LoanGrant): StatementResult[] {
-  return [{ rowsAffected: 0, lastInsertRowid: wall }];
+export function encodeLoanGrant({ wall, index }: LoanGrant): StatementResult[] {
+  return [{ rowsAffected: index, lastInsertRowid: wall }];
 }
 
 export function decodeLoanGrant([result]: readonly StatementResult[]): LoanGrant {
-  return { wall: Number(result!.lastInsertRowid) };
+  return { wall: Number(result!.lastInsertRowid), index: result!.rowsAffected };
 }
 
 /** The response to the keep-alive of a loan has the number of writes and transactions that wait for it. */

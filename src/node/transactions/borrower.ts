@@ -9,7 +9,6 @@ import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { decodeLoanGrant, decodeWaiting } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
-import type { LogIndex } from '../../wire/entry.ts';
 import { COMMIT_CODE, STEP_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {
@@ -56,8 +55,8 @@ export class Borrower {
   readonly #borrowings = new Map<DatabaseId, Borrowing>();
   readonly #prefix: string;
   #count = 0;
-  /** The index of the last grant that this node was too slow to apply. */
-  #lateIndex: LogIndex = 0;
+  /** The last grant that this node was too slow to apply. A later leader may have replaced its entry. */
+  #late: Pick<Loan, 'index' | 'term'> = { index: 0, term: 0 };
 
   constructor(host: Host) {
     this.#host = host;
@@ -66,7 +65,8 @@ export class Borrower {
 
   /** Whether this node lags too much to borrow. */
   get isLate(): boolean {
-    return this.#host.replica.applyWaiters.applied < this.#lateIndex;
+    const { applyWaiters, raft } = this.#host.replica;
+    return applyWaiters.applied < this.#late.index && raft.term === this.#late.term;
   }
 
   /** Calls `granted` when this node has the lock and has applied all earlier writes, unless `giveBack` comes first. */
@@ -74,30 +74,27 @@ export class Borrower {
     const id = this.#prefix + this.#count++;
     const borrowing: Borrowing = { id, granted, failed, pending: null, loan: null, cancel() {} };
     this.#borrowings.set(database, borrowing);
-    this.#whenApplied(borrowing, this.#lateIndex, () =>
-      this.#ask(database, borrowing, { action: 'borrow', id, number: 1 }, (response, index) =>
-        this.#answered(borrowing, response, index),
-      ),
-    );
+    if (!this.isLate) this.#request(database, borrowing);
   }
 
-  #answered(borrowing: Borrowing, { ticket, results }: StepResponse, index: LogIndex): void {
-    if ('code' in results) {
-      borrowing.failed(results);
-      return;
-    }
-    const loan = new Loan(this.#host, borrowing.id, ticket, index, decodeLoanGrant(results));
-    borrowing.loan = loan;
-    this.#whenApplied(borrowing, index, () => {
-      loan.use();
-      borrowing.granted(loan);
+  #request(database: DatabaseId, borrowing: Borrowing): void {
+    const step: Fields = { action: 'borrow', id: borrowing.id, number: 1 };
+    this.#ask(database, borrowing, step, ({ ticket, results }) => {
+      if ('code' in results) borrowing.failed(results);
+      else
+        this.#use(borrowing, new Loan(this.#host, borrowing.id, ticket, decodeLoanGrant(results)));
     });
   }
 
-  #whenApplied(borrowing: Borrowing, index: LogIndex, run: () => void): void {
+  #use(borrowing: Borrowing, loan: Loan): void {
     const { applyWaiters } = this.#host.replica;
-    if (index <= applyWaiters.applied) run();
-    else borrowing.cancel = applyWaiters.wait(index, run);
+    const use = (): void => {
+      loan.use();
+      borrowing.granted(loan);
+    };
+    borrowing.loan = loan;
+    if (loan.index <= applyWaiters.applied) use();
+    else borrowing.cancel = applyWaiters.wait(loan.index, use);
   }
 
   /** Returns the loan, or withdraws its request. The commits under it have been sent. */
@@ -115,14 +112,18 @@ export class Borrower {
   /** Called periodically. `isWorking` means that a long statement runs under the database's loan. */
   check(database: DatabaseId, isWorking: boolean): void {
     const borrowing = this.#borrowings.get(database);
-    const loan = borrowing?.loan;
-    if (!borrowing || !loan) return;
+    if (borrowing === undefined) return;
+    const { loan, pending } = borrowing;
+    if (loan === null) {
+      if (pending === null && !this.isLate) this.#request(database, borrowing);
+      return;
+    }
     const lateMs = LATE_MS + 2 * this.#host.timeouts.quorumRttMs;
     if (!loan.isInUse && this.#host.now() - loan.grantedAt > lateMs) {
-      this.#lateIndex = Math.max(this.#lateIndex, loan.index);
+      this.#late = loan;
       this.giveBack(database);
       this.borrow(database, borrowing.granted, borrowing.failed);
-    } else if (borrowing.pending === null) this.#keepAlive(database, borrowing, loan, isWorking);
+    } else if (pending === null) this.#keepAlive(database, borrowing, loan, isWorking);
   }
 
   #keepAlive(database: DatabaseId, borrowing: Borrowing, loan: Loan, isWorking: boolean): void {
@@ -140,14 +141,14 @@ export class Borrower {
     database: DatabaseId,
     borrowing: Borrowing,
     step: Fields,
-    done: (response: StepResponse, index: LogIndex) => void,
+    done: (response: StepResponse) => void,
   ): void {
     let isSending = true;
     const answered: Done = (outcome) => {
       if (isSending) this.#host.options.platform.timers.soon(() => answered(outcome));
       else if (this.#borrowings.get(database) === borrowing) {
         borrowing.pending = null;
-        done(responseOf(outcome), outcome.index);
+        done(responseOf(outcome));
       }
     };
     borrowing.pending = this.#send(database, step, UNLIMITED_MS, answered);
@@ -182,6 +183,9 @@ export class Borrower {
     });
     write.command = encodeCommand(command, operationBytes(step), command.scope, command);
     write.submitted = write.command;
+    const { done } = write;
+    if (loan && done && transaction.mode === 'immediate')
+      write.done = (outcome) => done(withoutConflict(outcome));
     this.#host.replica.proposals.route(write);
   }
 
@@ -203,6 +207,13 @@ export class Borrower {
 
 function encoderOf(code: number, fields: Fields): (out: ByteWriter) => void {
   return (out) => writeStep(out, code, { ticket: 0, number: 0, flags: 0, ...fields });
+}
+
+/** An immediate transaction never conflicts, so its caller expects only that it can end. */
+function withoutConflict(outcome: CommandOutcome): CommandOutcome {
+  if (outcome.ok || outcome.error.code !== 'CONFLICT') return outcome;
+  const why = `its node may have lost the write lock: ${outcome.error.message}`;
+  return { ...outcome, error: transactionEnded(why) };
 }
 
 function responseOf(outcome: CommandOutcome): StepResponse {

@@ -5,6 +5,7 @@ import { reword } from '../../state-machine/replay/rewording.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { must, unreachable } from '../../util/assert.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../util/error.ts';
+import type { LoanGrant } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
@@ -12,7 +13,7 @@ import { isLeaderChange } from '../writes/write-errors.ts';
 import type { SqlOrder } from '../writes/write-queues.ts';
 import type { Borrower } from './borrower.ts';
 import { type Commit, restamp } from './commit.ts';
-import type { ActiveDatabase, Holder, Request, Transaction } from './holder.ts';
+import type { ActiveDatabase, BareLock, Holder, Request, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
 import { IdBlocks } from './id-blocks.ts';
 import type { Loan } from './loan.ts';
@@ -73,7 +74,7 @@ export class Executor {
     this.#transitions = new Transitions({
       limits: options.limits,
       isLocal: hooks.local !== undefined,
-      wall: () => replica.proposals.wall(),
+      lend: (loan) => this.#lend(loan),
       hasLongWrites: () => engine().capabilities.stepLimit,
       isShuttingDown: () => host.shuttingDown,
       turnOf: (transaction, statement) => this.turns.admit(transaction, statement),
@@ -276,6 +277,22 @@ export class Executor {
     this.send(holder, { type: 'granted', snapshot, mustYield });
   }
 
+  #lend({ steps }: BareLock): LoanGrant {
+    const { proposals, raft } = this.#host.replica;
+    raft.awaitedBy(steps.origin, raft.lastIndex);
+    this.#host.replica.wake();
+    return { wall: proposals.wall(), index: raft.lastIndex };
+  }
+
+  /** The replica proposes queued writes in its next turn. If it cannot, they are drained instead. */
+  #whenProposed(database: DatabaseId, run: () => void): void {
+    const { options, replica } = this.#host;
+    options.platform.timers.soon(() => {
+      if (replica.proposals.queues.of(database).isEmpty) run();
+      else this.#whenDrained(database, run);
+    });
+  }
+
   #whenDrained(database: DatabaseId, run: () => void): void {
     const { proposals, applyWaiters, raft } = this.#host.replica;
     const later = (): void => this.#host.options.platform.timers.soon(run);
@@ -341,6 +358,7 @@ export class Executor {
       enqueue: (write) => this.#host.replica.proposals.enqueue(write),
       sqlWrites: () => sqlOrder.count,
       whenDrained: (run) => this.#whenDrained(id, run),
+      whenProposed: (run) => this.#whenProposed(id, run),
       betweenEntries,
       granted: (holder, inherited, hasWaited) =>
         this.#granted(holder, inherited, hasWaited, undefined),

@@ -23,7 +23,7 @@ export interface Host {
     readonly stateMachine: ClusterMachine;
     readonly raft: Pick<
       Raft,
-      'term' | 'commitBound' | 'firstIndex' | 'lastIndex' | 'membership' | 'entries'
+      'term' | 'commitBound' | 'firstIndex' | 'lastIndex' | 'membership' | 'entries' | 'awaitedBy'
     >;
     readonly proposals: Pick<Proposals, Writing | Borrowing | 'wall'>;
     readonly reads: Pick<ReadGate, 'whenFresh'>;
@@ -32,6 +32,7 @@ export interface Host {
     readonly succeededAt: number;
     /** See `Replica.trialMs`. */
     trialMs: number;
+    wake(): void;
   };
   readonly timeouts: Pick<LinkTimeouts, 'movingLink' | 'quorumRttMs' | 'requestMs'>;
   readonly shuttingDown: boolean;

@@ -4,7 +4,7 @@
  */
 
 import type { LoanGrant } from '../../wire/control-results.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex, Term } from '../../wire/entry.ts';
 import type { Host } from './host.ts';
 
 /** No further transaction starts under a loan of this age, so that other nodes get their turn. */
@@ -19,6 +19,8 @@ export class Loan {
   readonly ticket: number;
   /** Every earlier write is at or before this index. */
   readonly index: LogIndex;
+  /** This node's term when it got the grant. */
+  readonly term: Term;
   /** Monotonic milliseconds. */
   readonly grantedAt: number;
   /** Whether the times that statements have taken from this node's clock are usable. */
@@ -30,11 +32,12 @@ export class Loan {
   #newestWall = 0;
   #usedFrom = Infinity;
 
-  constructor(host: Host, id: string, ticket: number, index: LogIndex, { wall }: LoanGrant) {
+  constructor(host: Host, id: string, ticket: number, { wall, index }: LoanGrant) {
     this.#host = host;
     this.id = id;
     this.ticket = ticket;
     this.index = index;
+    this.term = host.replica.raft.term;
     this.grantedAt = host.now();
     this.#grantedWall = wall;
     this.isClockRight = Math.abs(host.options.platform.clock.wallMs() - wall) <= EQUAL_CLOCKS_MS;

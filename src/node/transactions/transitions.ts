@@ -30,7 +30,12 @@ import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
 import { assert, must } from '../../util/assert.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { encodeLoanGrant, encodeLockGrant, encodePipelining } from '../../wire/control-results.ts';
+import {
+  encodeLoanGrant,
+  encodeLockGrant,
+  encodePipelining,
+  type LoanGrant,
+} from '../../wire/control-results.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { OUTSIDE_UTC } from '../../wire/time-zone-mark.ts';
@@ -122,8 +127,8 @@ export interface Facts {
   readonly limits: Pick<NodeLimits, 'maxPendingBytes' | 'transactionIdleMs' | 'transactionMs'>;
   /** Whether the gate is for `LocalTransactions`. Its node may lack a revocation or a write, because it need not lead. */
   readonly isLocal: boolean;
-  /** The leader's date. */
-  wall(): number;
+  /** The terms of a loan that has got the lock. */
+  lend(loan: BareLock): LoanGrant;
   /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
   hasLongWrites(): boolean;
   isShuttingDown(): boolean;
@@ -207,7 +212,7 @@ export class Transitions {
     holder.begunAt = this.#now;
     if (holder.kind === 'transaction')
       return this.#idle(holder, encodePipelining(holder.steps.isPipelined));
-    if (holder.isLoan) return this.#idle(holder, encodeLoanGrant({ wall: this.#facts.wall() }));
+    if (holder.isLoan) return this.#idle(holder, encodeLoanGrant(this.#facts.lend(holder)));
     return this.#idle(holder, encodeLockGrant(holder));
   }
 

@@ -38,11 +38,13 @@ export interface LockDeps<Holder> {
   sqlWrites(): number;
   /** Calls `run` when all writes that passed the lock are applied. A borrower gets a loan for that. */
   whenDrained(run: () => void): void;
+  /** Calls `run` when they are in the log. */
+  whenProposed?(run: () => void): void;
   /** A holder has left, and no other one continues on its snapshot. */
   chainEnded?(): void;
   /** Calls `run` when a snapshot may be taken, unless the holder or its database is gone by then. */
   betweenEntries(holder: Holder, run: () => void): void;
-  /** All earlier writes are in `inherited`, or else in the state machine. */
+  /** All earlier writes are in `inherited`, or else in the state machine. For a loan, they may only be in the log. */
   granted(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void;
 }
 
@@ -52,6 +54,8 @@ interface Holding {
   readonly snapshot?: Snapshot | null;
   /** It keeps the lock after its commits, so one that becomes a long write must run under it. */
   readonly isKept?: boolean;
+  /** Its node applies the earlier writes, so this one need not. */
+  readonly isLoan?: boolean;
   /** It must not change while it holds the lock. */
   readonly admitsWrites?: boolean;
 }
@@ -66,6 +70,8 @@ export class WriteLock<Holder extends Holding> {
   #commits = 0;
   /** `#otherWrites` when the holder's snapshot was first requested, and when each waiting holder arrived. */
   #writesAtSnapshot = 0;
+  /** `#writesAtSnapshot` when the writes were last drained. */
+  #drainedWrites = -1;
   readonly #writesAtArrival = new WeakMap<Holder, number>();
   /** The callback of `reserve`, until `unreserve`. */
   #reserved: (() => void) | null = null;
@@ -210,7 +216,9 @@ export class WriteLock<Holder extends Holding> {
     this.#chain = inherited === null ? 0 : this.#chain + 1;
     if (holder.admitsWrites) this.#admitWrites();
     if (inherited === null) this.#writesAtSnapshot = this.#otherWrites;
+    const writes = this.#writesAtSnapshot;
     const drained = (): void => {
+      this.#drainedWrites = writes;
       if (this.#reserved === null) deps.granted(holder, null, hasWaited);
       else {
         // One of the drained writes was deferred, and keeps its place before this holder.
@@ -219,7 +227,12 @@ export class WriteLock<Holder extends Holding> {
       }
     };
     if (inherited !== null) deps.granted(holder, inherited, hasWaited);
-    else deps.whenDrained(() => deps.betweenEntries(holder, drained));
+    else {
+      // A plain write may turn out to be long, and must then precede the loan. A holder's commit is known not to be.
+      const followsOnlyCommits = holder.isLoan && writes === this.#drainedWrites;
+      const wait = (followsOnlyCommits && deps.whenProposed) || deps.whenDrained;
+      wait(() => deps.betweenEntries(holder, drained));
+    }
   }
 
   /** Empties the queue of writes, so that no later one overtakes them. */

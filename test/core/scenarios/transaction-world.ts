@@ -156,7 +156,7 @@ export class TransactionWorld {
   #send(holder: Holder, input: Input): void {
     this.#transitions ??= new Transitions({
       limits: LIMITS,
-      wall: () => this.#now,
+      lend: () => ({ wall: this.#now, index: 0 }),
       isLocal: this.#settings.has('follower'),
       hasLongWrites: () => !this.#settings.has('noLongWrites'),
       isShuttingDown: () => this.#settings.has('shuttingDown'),

@@ -127,7 +127,9 @@ test.for([1, 128])(
         await tx.execute(INSERT, [round + i]);
     for (const [i, tx] of [...holders, ...drafts].entries())
       expect(await tx.queryColumn('SELECT v FROM t')).toEqual([i, 10 + i]);
-    const { statements } = leader.statements.handle({});
+    // A borrower learns of the waiting writers with its next keep-alive.
+    await new Promise<void>((done) => cluster.world.after(200, done));
+    const { statements } = await db.statements.list();
     const locks = statements.filter((one) => 'waitingWriters' in one);
     expect(locks.map((one) => `${one.database} ${one.waitingWriters}`).sort()).toEqual([
       'a 1',

@@ -84,6 +84,17 @@ describe('on a follower', () => {
     expect(await Promise.all(all)).toEqual(all.map((_, i) => i + 1));
   });
 
+  test('the lock passes between followers in one round trip', async () => {
+    await open();
+    const first = await writing(db, 'a');
+    const second = writing(cluster.embedded(far), 'b');
+    await sleep(100);
+    const committed = first.commit();
+    expect(await timed(() => second)).toBeLessThan(1.5 * ROUND_TRIP_MS);
+    await Promise.all([committed, (await second).commit()]);
+    expect(await values()).toEqual([...'ab']);
+  });
+
   test('a node whose queue never empties lets the others have the lock', async () => {
     await open();
     let isBusy = true;
@@ -140,7 +151,7 @@ describe('on a follower', () => {
     processOf(near).pause();
     await add(cluster.embedded(leader));
     processOf(near).resume();
-    await expectCode(stale.commit(), 'CONFLICT');
+    await expectCode(stale.commit(), 'TRANSACTION_ENDED');
   });
 
   test('a loan outlasts its idle limit while its node is alive', async () => {
@@ -244,7 +255,7 @@ describe('after a failure', () => {
     await tx.query(ADD);
     processOf(leader).kill();
     await add(cluster.embedded(far));
-    expect((await expectCode(tx.commit(), 'CONFLICT')).outcome).toBe('not-applied');
+    expect((await expectCode(tx.commit(), 'TRANSACTION_ENDED')).outcome).toBe('not-applied');
     expect(await db.queryValue('SELECT n FROM total')).toBe(1);
     processOf(leader).restart();
   });

@@ -74,7 +74,7 @@ test('callbacks beyond maxTransactions wait for a slot until their timeout', asy
   expect(await values()).toHaveLength(40);
   expect(runs).toBeLessThanOrEqual(20 + 2 * 20);
 
-  const holders = [await db.begin({ mode: 'concurrent' }), await db.begin({ mode: 'concurrent' })];
+  const holders = await Promise.all([1, 2].map(() => follower.begin({ mode: 'concurrent' })));
   await Promise.all(holders.map((tx) => tx.query('SELECT 1')));
   const late = await expectCode(insert(follower, 'late', 1000), 'OVERLOADED');
   expect(late.outcome).toBe('not-applied');
@@ -102,9 +102,9 @@ test('an idle or overlong transaction, or one whose client closes, is rolled bac
   expect(await values()).toEqual(['a', 'b']);
 });
 
-test('a leader crash aborts the open transaction, and a waiting one begins at the next leader', async () => {
+test("a leader crash aborts a remote client's open transaction, and a waiting one begins at the next leader", async () => {
   await open();
-  const lost = await writing(follower, 'lost');
+  const lost = await writing(cluster.connect([1, 2, 3]), 'lost');
   const waiting = writing(follower, 'a');
   await sleep(20);
   cluster.leader()!.process.crash();
@@ -291,6 +291,7 @@ test("writes that fill the node's session do not block a commit, wherever the le
     process.restart();
     cluster.world.run(3000);
   }
+  // The next leader may put the waiting writes first, which changes the transaction's rowid.
   expect([...outcomes]).toEqual(['TRANSACTION_ENDED not-applied', 'committed']);
 });
 
