@@ -431,7 +431,7 @@ test('a migration and a guard refuse an unknown field', async () => {
     await expect(call()).rejects.toThrow('accepts only the options');
 });
 
-test("a buffered transaction's statements refuse options", async () => {
+test("a callback's statements refuse the option lock", async () => {
   for (const call of ['execute', 'query', 'queryOne', 'queryOptional']) {
     const running = node.client.transaction(async (tx) => {
       const sql = call === 'execute' ? INSERT : 'SELECT 1';

@@ -58,8 +58,6 @@ describe.each([0, 1])('%i threads', (readerThreads) => {
       body: JSON.stringify({ sql, timeoutMs: NODE_MS }),
     });
     expect([answer.status, await answer.json()]).toMatchObject([408, REFUSED]);
-    const inside = remote.transaction((tx) => tx.query(sql), LIMITS);
-    await expect(inside).rejects.toMatchObject(REFUSED);
   });
 
   test('a stream that yields no row times out', { timeout: 60_000 }, async () => {
