@@ -1,6 +1,8 @@
 /** With three voters, a follower needs one round trip for a read or a write (rules F1 to F8). In virtual time. */
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import type { Node } from '../../../src/node/node.ts';
+import { Lane } from '../../../src/transport/contract.ts';
 import { administer } from '../../support/cluster-setup.ts';
 import { expectCode } from '../../support/conformance/client-support.ts';
 import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
@@ -90,15 +92,15 @@ describe('round trips of a follower', () => {
 
 describe('a write that a follower has acknowledged before the leader knows of its commit', () => {
   /** Node 2 alone stores the entry, and its acknowledgement takes long. */
-  async function writeUnnoticed(heals = true): Promise<void> {
+  async function writeUnnoticed(): Promise<void> {
     const { network } = cluster.world;
     network.cut('n1', 'n3');
     const write = db.execute(ADD);
-    await sleep(ONE_WAY_MS);
+    await sleep(1.5 * ONE_WAY_MS);
     network.cut('n2', 'n1');
     await write;
     expect(await atLeader.queryValue(READ, [], { consistency: 'stale' })).toBe(0);
-    if (heals) cluster.world.after(3 * ROUND_TRIP_MS, () => network.healAll());
+    cluster.world.after(3 * ROUND_TRIP_MS, () => network.healAll());
   }
 
   test('F5: is seen by linearizable reads on the other nodes', async () => {
@@ -129,17 +131,29 @@ describe('a write that a follower has acknowledged before the leader knows of it
     },
   );
 
-  test('F6: is seen by a read with a bounded lag', async () => {
-    await open();
-    await writeUnnoticed(false);
-    const { network } = cluster.world;
-    // Node 3 confirms the leader, but stores the entry only later.
-    cluster.member(3).process.disk.hang(900);
-    network.heal('n1', 'n3');
+  test('F6: counts towards the lag of the other nodes', async () => {
+    /** The replica that confirms the leader, but gets no entries. */
+    let starved = 0;
+    await open({
+      transport(transport) {
+        const send = transport.send.bind(transport);
+        transport.send = (to, lane, ...rest) =>
+          (to === starved && lane === Lane.bulk) || send(to, lane, ...rest);
+        return transport;
+      },
+    });
+    starved = (cluster.opened(3).service.inside as Node).self;
+    const write = db.execute(ADD);
+    await sleep(1.5 * ONE_WAY_MS);
+    cluster.world.network.cut('n2', 'n1');
+    await write;
     await sleep(600);
-    const read = (client: Client) =>
-      client.queryValue(READ, [], { consistency: { maxLagMs: 500 } });
-    expect(await Promise.all([atLeader, atOther].map(read))).toEqual([1, 1]);
+    for (const client of [atLeader, atOther]) {
+      const { rows, lagMs } = await client.queryRaw(READ, [], { consistency: 'stale' });
+      expect(rows).toEqual([[0]]);
+      expect(lagMs).toBeGreaterThanOrEqual(600);
+    }
+    starved = 0;
   });
 
   test('F2: survives the leader', async () => {
