@@ -10,6 +10,9 @@ import { ADD_TO_COMMIT } from '../connection.ts';
  * @example
  * await addToCommit(trx, { topic: 'orders', notify: { id: 7 } });
  */
-export async function addToCommit<DB>(trx: Kysely<DB>, operation: CommitOperation): Promise<void> {
+export async function addToCommit(
+  trx: Pick<Kysely<unknown>, 'executeQuery'>,
+  operation: CommitOperation,
+): Promise<void> {
   await trx.executeQuery(CompiledQuery.raw(ADD_TO_COMMIT, [operation]));
 }
