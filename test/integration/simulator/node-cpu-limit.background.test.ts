@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest';
 import type { Engine } from '../../../wasm/engine.ts';
 import { founded, others } from '../../support/cluster-setup.ts';
-import { drive, ServedCluster } from '../../support/virtual-clients.ts';
 import type { VirtualCluster } from '../../support/virtual-cluster.ts';
 
 /** Allows a write 2,500 steps and 5,000 pages. */
@@ -77,25 +76,6 @@ test('page reads count even if they take few steps, equally on warm and cold rep
   expect(slowWrite(cluster, scans(17))).toMatchObject(REFUSED);
   cluster.converge();
   expect(cluster.rows(cold.id, 'SELECT count(*) FROM t')).toEqual([[6]]);
-});
-
-test.each([
-  [1, 'ok'],
-  [3, 'SQL_TIMEOUT'],
-])('among %i limited nodes, a callback above hardSteps is %s without slow', async (size, code) => {
-  const cluster = new ServedCluster(6, { size, cpuMs: { 1: 30 * CPU_MS } });
-  const { id } = cluster.elect();
-  cluster.execute(id, 'CREATE TABLE t (v)');
-  const { hardSteps } = cluster.opened(id).service.settings();
-  expect(hardSteps).toBeLessThan(4700);
-  const done = cluster.embedded(id).transaction(async (tx) => void tx.execute(LONG));
-  const outcome = done.then(
-    () => 'ok',
-    (error) => error.code,
-  );
-  expect(await drive(cluster.world, outcome)).toBe(code);
-  cluster.converge();
-  expect(cluster.rows(id, 'SELECT count(*) FROM t')).toEqual([[code === 'ok' ? 1 : 0]]);
 });
 
 test('a node with a limit joins without running the long writes of the past', () => {

@@ -225,15 +225,14 @@ function create(context: WorkloadContext): WorkloadRun {
 
   /** The guard covers only a table that triggers write. */
   async function writeWithGuard(actor: Actor): Promise<void> {
-    let txn = ledger.next();
-    const call = actor.db.transaction(async (tx) => {
-      const { n, total } = await tx.queryOne<Totals>(Sql.TOTALS);
-      const attempt = begin();
-      const sql = Sql.append((txn = attempt.txn), total);
-      attempt.steps.push({ sql: Sql.TOTALS, seen: { rows: [[n, total]] } }, { sql, seen: {} });
-      await context.sleep(actor.random.below(60));
-      tx.execute(sql);
-    });
+    const read = await actor.attempt('guarded reads', actor.db.queryRaw(Sql.TOTALS));
+    if (read.ending !== 'ok') return;
+    const { rows, index } = read.value;
+    const { txn, steps } = begin();
+    const sql = Sql.append(txn, rows[0]![1] as number);
+    steps.push({ sql: Sql.TOTALS, seen: { rows } }, { sql, seen: {} });
+    await context.sleep(actor.random.below(60));
+    const call = actor.db.txn([{ sql }], { guard: { index, tables: ['driver_totals'] } });
     const result = await actor.attempt('guarded writes', call, ['CONFLICT']);
     ledger.note(txn, result);
   }
