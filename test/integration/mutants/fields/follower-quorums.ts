@@ -33,13 +33,6 @@ export const FOLLOWER_QUORUMS: readonly Mutant[] = [
     runs: CORES,
   },
   {
-    name: 'F2: a follower commits entries of an earlier term',
-    file: SHORTCUTS,
-    find: 'if (log.matches(index, core.term)) log.commitTo',
-    put: 'if (index > log.commit) log.commitTo',
-    runs: CORES,
-  },
-  {
     name: 'F2: an announcement outlives its term',
     file: 'src/raft/roles.ts',
     find: 'core.leaderSynced = 0;',

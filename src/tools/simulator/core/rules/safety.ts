@@ -128,6 +128,8 @@ export class SafetyRules {
     const leader = this.#replicas.get(this.#leaders.get(term) ?? 0);
     // The bootstrap entry has no leader. In relaxed mode, the leader may have lost the entry since.
     if (leader === undefined || leader.options.relaxed) return;
+    // A leader that applies its own removal commits with the new voters, and steps down in the same step.
+    if (leader === follower) return;
     demand(
       holds(follower, index, term) && holds(leader, index, term),
       () => `${follower.id} commits ${index} before it and its leader have synced it (rule F2)`,

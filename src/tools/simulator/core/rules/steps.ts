@@ -59,6 +59,8 @@ export class StepRules {
   /** The highest announcement received, by follower and term. */
   readonly #announced: Map<string, LogIndex> = new Map();
   readonly #asked: Map<number, number> = new Map();
+  /** Send time of each request for a read index, by follower and context. */
+  readonly #requested: Map<string, number> = new Map();
   readonly #leading: Map<ReplicaId, Leading> = new Map();
   /** Restarts that replicas were notified of, by listener and peer. */
   readonly #knownBoots: Map<string, string> = new Map();
@@ -192,12 +194,19 @@ export class StepRules {
     if (type === MessageType.appendReply && reject) this.flow.refused(sender, message);
     if (type === MessageType.preVote) this.#campaigning(sender);
     if (type === MessageType.vote) this.#votes.set(`${from}/${term}`, from);
+    if (type === MessageType.readIndex) this.#requested.set(`${from}/${message.read}`, this.#now);
     if (sender.raft.role !== 'leader') return;
+    if (type === MessageType.readIndexReply && !reject) this.#checkReadIndex(sender, message);
     const progress = sender.raft.progress().find(({ replica }) => replica === to);
     if (progress === undefined) return;
     this.flow.sent(sender, message, progress);
     if (type === MessageType.heartbeat) {
       if (message.index > 0) this.#checkPair(sender, to);
+      const announced = this.#announced.get(`${to}/${term}`) ?? 0;
+      demand(
+        message.hintIndex === 0 || message.hintIndex >= announced,
+        () => `${from} lets ${to} recover without the announced entry ${announced} (rule F7)`,
+      );
       const holds = message.commit <= progress.match;
       demand(
         holds,
@@ -208,6 +217,16 @@ export class StepRules {
       const whole = progress.match === sender.raft.lastIndex;
       demand(whole, () => `${from} transfers leadership to ${to}, which lacks entries (rule T5)`);
     }
+  }
+
+  /** A follower's request counts as its confirmation, and other voters need a later heartbeat (rule F1). */
+  #checkReadIndex({ id, membership, options }: VirtualReplica, { to, term, read }: Message): void {
+    const requested = this.#requested.get(`${to}/${read}`) ?? 0;
+    const confirms = (voter: ReplicaId): boolean =>
+      voter === id ||
+      (voter === to && options.shortcuts) ||
+      (this.#contacts.get(`${id}/${term}/${voter}`) ?? 0) > requested;
+    demand(agree(membership, confirms), () => `${id} grants ${to} a read without a quorum (rule F1)`);
   }
 
   #granted({ id }: VirtualReplica, { type, to, term }: Message): void {
