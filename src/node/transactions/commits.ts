@@ -95,7 +95,7 @@ export class Commits {
       });
       return;
     }
-    const keepsTimes = keepTimes(replica, { step, database, loan, floor: this.#executor.floor });
+    const keepsTimes = keepTimes(this.#host, { step, database, loan, floor: this.#executor.floor });
     const encode = (isOvertaken: boolean): Uint8Array =>
       keepsTimes && !isOvertaken ? operation : withEntryTime(operation);
     const ordinal = database.sqlOrder.count + 1;

@@ -11,6 +11,8 @@ import { EQUAL_CLOCKS_MS } from './loan.ts';
 
 /** The most entries of earlier leaders that are searched for a write. */
 const SEARCHED_ENTRIES = 16;
+/** How much faster a borrower's monotonic clock may run than the leader's. */
+const MAX_CLOCK_RATE = 1.1;
 
 export interface Arrival {
   readonly step: Step;
@@ -22,17 +24,24 @@ export interface Arrival {
 }
 
 /** If it keeps its times, no later write gets an earlier one. Otherwise its statements must run at the time of their entry. */
-export function keepTimes(replica: Host['replica'], arrival: Arrival): boolean {
+export function keepTimes(host: Host, arrival: Arrival): boolean {
+  const { replica } = host;
   const { step, loan } = arrival;
   const { until } = step.ran!;
-  const aheadMs = until - replica.proposals.wall();
   // The times of a loan come from a leader's clock, so they are only as old as the commit.
-  const isClockRight =
-    aheadMs <= EQUAL_CLOCKS_MS && (step.ticket !== 0 || -aheadMs <= EQUAL_CLOCKS_MS);
-  const isKept = isClockRight && !isOvertaken(replica, arrival);
-  if (isKept) replica.proposals.wall(until);
+  const isRecent = step.ticket !== 0 || replica.proposals.wall() - until <= EQUAL_CLOCKS_MS;
+  const isKept =
+    isRecent &&
+    !isOvertaken(replica, arrival) &&
+    replica.proposals.wall(until, lentMs(host, arrival)) >= until;
   if (loan) loan.newestWall = isKept ? until : Infinity;
   return isKept;
+}
+
+/** How far a borrower may have counted beyond the date, which stands still while it is ahead of the voters' clocks. */
+function lentMs(host: Host, { step, loan }: Arrival): number {
+  if (loan) return Math.ceil((host.now() - loan.begunAt) * MAX_CLOCK_RATE);
+  return step.ticket === 0 ? 0 : EQUAL_CLOCKS_MS;
 }
 
 function isOvertaken({ raft }: Host['replica'], { step, database, loan, floor }: Arrival): boolean {

@@ -160,9 +160,9 @@ export class Proposals {
     return this.#stamper?.date();
   }
 
-  /** The current time as SQL sees it, which advances to `atLeast` if that is later. Leader only. */
-  wall(atLeast?: number): number {
-    return this.#stamper!.wall(atLeast);
+  /** The current time as SQL sees it, which may advance to `wanted`: see `Stamper.wall`. Leader only. */
+  wall(wanted?: number, trustedMs?: number): number {
+    return this.#stamper!.wall(wanted, trustedMs);
   }
 
   /** The write that makes other SQL writes wait on this leader, if any. */

@@ -14,7 +14,7 @@ import { isPlausibleDate } from '../../util/plausible-date.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
-import type { VoterDates } from './voter-dates.ts';
+import { TOLERANCE_MS, type VoterDates } from './voter-dates.ts';
 
 /** A date that is ahead by less stands still until the clocks reach it. */
 const CORRECTION_MS = 60_000;
@@ -79,11 +79,19 @@ export class Stamper {
     return voters.areBefore(last - CORRECTION_MS, own, now) ? agreed : last;
   }
 
-  /** The time for a statement that runs before its entry exists. No later stamp is earlier, except in a correction. */
-  wall(atLeast: number = 0): number {
+  /**
+   * The time for a statement that runs before its entry exists. No later stamp is earlier, except in a correction.
+   * It advances to `wanted` if that is at most `trustedMs` later, or agrees with the voters' clocks. Agreement with the
+   * date would not do: one fast clock could then take it along in small steps.
+   */
+  wall(wanted: number = 0, trustedMs: number = 0): number {
     const { wall, elapsed } = this.next();
-    if (atLeast > wall) this.#last = { wall: atLeast, elapsed };
-    return this.#last.wall;
+    if (wanted <= wall) return wall;
+    const own = Math.floor(this.#clock.wallMs());
+    const agreed = this.#voters?.median(own, this.#now(), wall) ?? own;
+    if (wanted > Math.max(wall + trustedMs, agreed + TOLERANCE_MS)) return wall;
+    this.#last = { wall: wanted, elapsed };
+    return wanted;
   }
 
   next(): Stamp {

@@ -5,7 +5,7 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
 
 /** Clocks that differ by no more than this, and the round trip, count as equal. */
-const TOLERANCE_MS = 1000;
+export const TOLERANCE_MS = 1000;
 /** A slower reply says too little about a clock. */
 const MAX_ROUND_TRIP_MS = 10_000;
 /** A silent voter's clock may have been set since. It is forgotten sooner if other voters still reply. */
