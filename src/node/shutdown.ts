@@ -43,7 +43,7 @@ function finishTransactions(node: Node, next: () => void): void {
   const { replica } = node;
   const isGateIdle = (): boolean =>
     replica.raft.role !== 'leader' || replica.proposals.openGate().pause();
-  waitUntil(node, node.localTransactions.watchOpen(), GRACE_MS, () =>
+  waitUntil(node, node.localTransactions.leave(), GRACE_MS, () =>
     waitUntil(node, isGateIdle, GRACE_MS, next),
   );
 }

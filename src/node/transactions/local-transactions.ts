@@ -36,6 +36,7 @@ export class LocalTransactions {
   #borrower: Borrower | null = null;
   /** From the begin to the commit or rollback, oldest first. */
   readonly #sticky = new Map<string, Sticky>();
+  #isLeaving = false;
 
   constructor(host: Node) {
     this.#host = host;
@@ -78,7 +79,8 @@ export class LocalTransactions {
     const isReadOnly = action === 'readonly';
     const mayFollow = raft.role !== 'leader' && raft.membership.members.length > 1;
     if (!mayFollow && !(isReadOnly && leases.own.durationMs > 0)) return false;
-    if (this.#isBehind) return false;
+    // A remote client can continue at another node, if the leader has its transaction.
+    if (this.#isBehind || (isRemote && this.#isLeaving)) return false;
     if (isReadOnly) return true;
     const isEmbedded = !isRemote && isOfAdministrator(id) && !isLockOnly(action, flags);
     return isEmbedded && stateMachine.level >= Since.localTransactions;
@@ -118,8 +120,9 @@ export class LocalTransactions {
     host.replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, done);
   }
 
-  /** Returns a function that tells whether the transactions that now depend on this node have finished, wherever they run. */
-  watchOpen(): () => boolean {
+  /** Begins a shutdown. Returns a function that tells whether the transactions that now depend on this node have finished. */
+  leave(): () => boolean {
+    this.#isLeaving = true;
     const { options, replica } = this.#host;
     const since = this.#host.now() - options.limits.transactionMs;
     const keys = [...this.#sticky].filter(([, { begunAt }]) => begunAt > since).map(([key]) => key);
