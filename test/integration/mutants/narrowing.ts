@@ -9,6 +9,8 @@ import { WORKLOADS } from '../../../src/tools/simulator/workloads/registry.ts';
 import { parkedWorkload } from '../../support/parked-queries/workload.ts';
 import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
 import { ALL_PROBES } from '../../support/simulated-http/simulate.ts';
+import { LOAN_OUTAGES } from '../../support/simulated-loans/outages.ts';
+import { loansWorkload } from '../../support/simulated-loans/workload.ts';
 import { sessionWorkload } from '../../support/simulated-sessions/workload.ts';
 import type { Runs } from './mutant.ts';
 
@@ -17,6 +19,7 @@ export const EXTRA_WORKLOADS: readonly Workload[] = [
   ...DRIVER_WORKLOADS,
   sessionWorkload(),
   parkedWorkload,
+  loansWorkload,
 ];
 
 /** Throws for a name that the simulator does not know. */
@@ -24,8 +27,10 @@ export function narrowing(
   runs: Runs,
 ): Omit<SimulateOptions, 'engine'> & Pick<AvailabilityOptions, 'outages' | 'probes'> {
   const { kind, workloads, faults, outages, probes, swarm } = runs;
-  if (kind === 'availability')
-    return { kind, swarm, outages: named(OUTAGES, outages), probes: named(ALL_PROBES, probes) };
+  if (kind === 'availability') {
+    const all = outages === undefined ? OUTAGES : [...OUTAGES, ...LOAN_OUTAGES];
+    return { kind, swarm, outages: named(all, outages), probes: named(ALL_PROBES, probes) };
+  }
   const known = workloads === undefined ? WORKLOADS : [...WORKLOADS, ...EXTRA_WORKLOADS];
   return { kind, swarm, workloads: named(known, workloads), faults: named(FAULTS, faults) };
 }

@@ -7,6 +7,7 @@ import { DRIVERS } from './fields/drivers.ts';
 import { FOLLOWER_QUORUMS } from './fields/follower-quorums.ts';
 import { LINKS } from './fields/links.ts';
 import { LIVE_QUERIES } from './fields/live-queries.ts';
+import { LOCAL_TRANSACTIONS } from './fields/local-transactions.ts';
 import { LOG } from './fields/log.ts';
 import { LONG_WRITES } from './fields/long-writes.ts';
 import { MEMBERSHIP } from './fields/membership.ts';
@@ -40,6 +41,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   membership: MEMBERSHIP,
   modules: MODULES,
   transactions: TRANSACTIONS,
+  'local transactions': LOCAL_TRANSACTIONS,
   'long writes': LONG_WRITES,
   tokens: TOKENS,
   observers: OBSERVERS,

@@ -3,7 +3,14 @@ import type { Machine } from '../cluster/machine.ts';
 import { TENANT } from '../contract.ts';
 import { LivenessFailure } from '../result.ts';
 import type { Outage, OutageContext } from './contract.ts';
-import { whileHoldingLock, withoutFailures, withSurvivors } from './transaction-outages.ts';
+import {
+  freezeBeforeGrant,
+  holdLockLong,
+  keepLockBusy,
+  whileHoldingLock,
+  withoutFailures,
+  withSurvivors,
+} from './transaction-outages.ts';
 
 const SHUTDOWN_MS = 30_000;
 const READY_MS = 60_000;
@@ -177,8 +184,11 @@ export const OUTAGES: readonly Outage[] = [
   ...atBoth('frozen-with-lock', whileHoldingLock(freeze, false)),
   ...atBoth('cut-with-lock', whileHoldingLock(cut('both', allPeers), true)),
   ...atBoth('mute-with-lock', whileHoldingLock(cut('out', allPeers), true)),
-  ...atBoth('deaf-with-lock', whileHoldingLock(cut('in', allPeers), false)),
+  ...atBoth('deaf-with-lock', whileHoldingLock(cut('in', allPeers), true)),
   ...atBoth('disk-hung-with-lock', whileHoldingLock(hangDisk, false), slowDownDisk),
+  ...atBoth('busy-with-lock', keepLockBusy),
+  ...atBoth('slow-with-lock', holdLockLong),
+  { name: 'follower-frozen-before-grant', target: 'follower', inject: freezeBeforeGrant },
   { name: 'leader-killed-in-transactions', target: 'leader', inject: withSurvivors(kill) },
   { name: 'leader-frozen-in-transactions', target: 'leader', inject: withSurvivors(freeze) },
   ...atBoth('restarted-in-transactions', withoutFailures(restart)),

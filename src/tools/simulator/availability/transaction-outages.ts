@@ -10,7 +10,10 @@ import { MAX_WAIT_MS, type Outage, type OutageContext } from './contract.ts';
 
 export const CREATE_TALLIES = 'CREATE TABLE tallies (name PRIMARY KEY, n)';
 const INCREMENT = 'UPDATE counter SET n = n + 1';
+const COUNT = 'SELECT n FROM counter';
 const STATEMENT_MS = 100;
+/** More than the idle limit of a loan, and less than `MAX_WAIT_MS`. */
+const SLOW_MS = 2800;
 /** A deployment waits a second for open transactions. This leaves time for their commits. */
 const LONGEST_MS = 700;
 
@@ -74,6 +77,71 @@ export function whileHoldingLock(inject: Inject, staysOpen: boolean): Inject {
     await Promise.all(atTarget);
     run.count('availability locks taken over');
   };
+}
+
+/** The target always has a transaction that waits for the lock. The other nodes must get their turn. */
+export async function keepLockBusy(context: OutageContext): Promise<void> {
+  const db = embeddedAt(context, context.target);
+  let isOver = false;
+
+  async function repeat(): Promise<void> {
+    while (!isOver) {
+      const tx = await db.begin({ mode: 'immediate' });
+      await tx.execute(INCREMENT);
+      await context.cluster.run.sleep(STATEMENT_MS);
+      await tx.commit();
+    }
+  }
+
+  await Promise.all([repeat(), repeat(), repeat(), context.hold().finally(() => (isOver = true))]);
+}
+
+/** A transaction that is idle for longer than a silent node may keep a loan must not lose the lock to a write. */
+export async function holdLockLong(context: OutageContext): Promise<void> {
+  const tx = await embeddedAt(context, context.target).begin({ mode: 'immediate' });
+  await tx.query(COUNT);
+  await Promise.all([
+    embeddedAt(context, context.peers[0]!).execute(INCREMENT),
+    inTime(
+      context,
+      'a slow transaction',
+      context.cluster.run.sleep(SLOW_MS).then(() => tx.commit()),
+    ),
+  ]);
+}
+
+/**
+ * The target resumes with the grant of a loan that has been revoked since. A transaction that begins after a later write
+ * may join that loan, but must not commit what it reads there.
+ */
+export async function freezeBeforeGrant(context: OutageContext): Promise<void> {
+  const { cluster, target, peers } = context;
+  const [db, other] = [embeddedAt(context, target), embeddedAt(context, peers[0]!)];
+
+  async function read(): Promise<number> {
+    const tx = await db.begin({ mode: 'immediate' });
+    const count = await tx.queryValue<number>(COUNT);
+    await tx.commit();
+    return count;
+  }
+
+  const holder = await other.begin({ mode: 'immediate' });
+  const early = read().catch(ignoreRefusal);
+  await cluster.run.sleep(STATEMENT_MS);
+  target.process.pause();
+  await holder.rollback();
+  const written = await inTime(
+    context,
+    'a write',
+    other.execute(INCREMENT).then(() => other.queryValue<number>(COUNT)),
+  );
+  const late = read().catch(ignoreRefusal);
+  target.process.resume();
+  const [, seen = written] = await Promise.all([early, late]);
+  demand(
+    seen >= written,
+    () => `a transaction read ${seen} after another node had read ${written}`,
+  );
 }
 
 /** Without a callback, because that would hide a failure by running again. */

@@ -75,8 +75,8 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'serial order: statements keep their times when they move under the lock',
     file: 'src/node/transactions/transitions.ts',
-    find: 'if (!database.sqlOrder.hasWriteAfter(state.readAt))',
-    put: 'if (true)',
+    find: 'return database.sqlOrder.hasWriteAfter(readAt);',
+    put: 'return false;',
     runs: nodes({ workloads: ['serial'] }),
   },
   {
@@ -127,7 +127,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'a read-only one begins without a round',
     file: 'src/node/transactions/executor.ts',
-    find: "if (holder.mode !== 'readonly')",
+    find: 'if (!isConfirmedNow)',
     put: "if (raft.role === 'leader')",
     runs: nodes({ workloads: ['interactive'], faults: ['deposed'] }),
   },
