@@ -45,7 +45,7 @@ test.each(seeds(1))('outages that hit open transactions, seed %i', LONG, async (
   expect(counts['availability outages']).toBe(outages.length);
 });
 
-test.each(seeds(1))('rare changes of leader, seed %i', LONG, async (seed) => {
+test.each(seeds(1))('rare sequences of events, seed %i', LONG, async (seed) => {
   const options = { outages: LOAN_OUTAGES, probes: [], swarm: { voters: 5 } };
   const { failure } = await simulateAvailability(seed, { ...options, engine: engineUnderTest() });
   expect(failure).toBeNull();

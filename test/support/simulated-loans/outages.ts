@@ -1,6 +1,6 @@
-/** Rare sequences of events around a change of leader. They run without probes, which would fail or get in their way. */
+/** Sequences of events that random faults rarely produce. They run without probes, which would fail or get in their way. */
 import type { Client } from '../../../src/client/contract.ts';
-import type { Outage, OutageContext } from '../../../src/tools/simulator/availability/contract.ts';
+import { MAX_WAIT_MS, type Outage, type OutageContext } from '../../../src/tools/simulator/availability/contract.ts';
 import type { Machine } from '../../../src/tools/simulator/cluster/machine.ts';
 import { demand, TENANT } from '../../../src/tools/simulator/contract.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
@@ -51,22 +51,72 @@ async function lendAfterReplacement(context: OutageContext): Promise<void> {
   demand(seen >= written, () => `a transaction read ${seen} after ${written} was written`);
 }
 
-/** Only the log shows the next leader that a write has overtaken a follower's transaction. */
-async function overtakeBeforeTransfer(context: OutageContext): Promise<void> {
-  const { cluster, peers } = context;
-  const [db, other] = [embeddedAt(context, peers[0]!), embeddedAt(context, context.target)];
+/** Runs `write`, which gets the embedded clients of a follower and of the leader, and checks the times that it has inserted. */
+async function withTimes(
+  context: OutageContext,
+  write: (follower: Client, leader: Client) => Promise<void>,
+): Promise<void> {
+  const db = embeddedAt(context, context.peers[0]!);
   await db.execute('CREATE TABLE times (n PRIMARY KEY, at) WITHOUT ROWID');
-  const tx = await db.begin({ mode: 'concurrent' });
-  await tx.execute(INSERT_TIME);
-  await cluster.run.sleep(20);
-  await other.execute(INSERT_TIME);
-  await context.admin.cluster.transfer(peers[1]!.id);
+  await write(db, embeddedAt(context, context.target));
+  const times = await db.queryColumn<number>('SELECT at FROM times ORDER BY n');
+  const isOrdered = times.every((time, at) => time >= (times[at - 1] ?? 0));
+  demand(isOrdered, () => `the time decreases in commit order: ${times.join(' ')}`);
+  await db.execute('DROP TABLE times');
+}
+
+/** Only the log shows the next leader that a write has overtaken a follower's transaction. */
+function overtakeBeforeTransfer(context: OutageContext): Promise<void> {
+  return withTimes(context, async (follower, leader) => {
+    const tx = await follower.begin({ mode: 'concurrent' });
+    await tx.execute(INSERT_TIME);
+    await context.cluster.run.sleep(20);
+    await leader.execute(INSERT_TIME);
+    await context.admin.cluster.transfer(context.peers[1]!.id);
+    await tx.commit();
+  });
+}
+
+/** A follower's transaction commits while a later one, which has begun on the leader, holds the lock. */
+function commitBesideHolder(context: OutageContext): Promise<void> {
+  const { run } = context.cluster;
+  return withTimes(context, async (follower, leader) => {
+    const tx = await follower.begin({ mode: 'concurrent' });
+    await tx.execute(INSERT_TIME);
+    await run.sleep(20);
+    const holder = await leader.begin({ mode: 'immediate' });
+    await holder.execute(INSERT_TIME);
+    await Promise.all([tx.commit(), run.sleep(50).then(() => holder.commit())]);
+  });
+}
+
+/** The follower's clock is behind and then ahead, by less than the leader tolerates. Nothing overtakes its transactions. */
+function skewClock(context: OutageContext): Promise<void> {
+  return withTimes(context, async (follower, leader) => {
+    for (const jumpMs of [-600, 1200, -600]) {
+      context.peers[0]!.process.clock.jumpWall(jumpMs);
+      await leader.execute(INSERT_TIME);
+      await follower.transaction((tx) => tx.execute(INSERT_TIME));
+      await leader.execute(INSERT_TIME);
+    }
+  });
+}
+
+/** The follower has no block of ids yet, so it reserves one while it holds the lock. */
+async function reserveUnderLoan(context: OutageContext): Promise<void> {
+  const db = embeddedAt(context, context.target);
+  await db.execute('CREATE TABLE drawn (id INTEGER PRIMARY KEY)');
+  await db.sequences.enable('drawn');
+  const tx = await db.begin({ mode: 'immediate' });
+  const inserted = tx.execute('INSERT INTO drawn DEFAULT VALUES');
+  await context.cluster.run.within(MAX_WAIT_MS, inserted, () => 'a holder of the lock gets no id');
   await tx.commit();
-  const [first, second] = await db.queryColumn<number>('SELECT at FROM times ORDER BY n');
-  demand(first! <= second!, () => `the time decreases in commit order, from ${first} to ${second}`);
 }
 
 export const LOAN_OUTAGES: readonly Outage[] = [
   { name: 'replaced-leader-lends', target: 'leader', inject: lendAfterReplacement },
   { name: 'overtaken-before-transfer', target: 'leader', inject: overtakeBeforeTransfer },
+  { name: 'commit-beside-holder', target: 'leader', inject: commitBesideHolder },
+  { name: 'skewed-clock', target: 'leader', inject: skewClock },
+  { name: 'ids-under-loan', target: 'follower', inject: reserveUnderLoan },
 ];

@@ -99,7 +99,7 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: `${DIRECTORY}/id-blocks.ts`,
     find: ' || holder?.isLoan === true',
     put: '',
-    runs: withoutFaults(),
+    runs: during('ids-under-loan'),
   },
   {
     name: "times: a loan counts from the borrower's clock",
@@ -113,7 +113,7 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: `${DIRECTORY}/borrower.ts`,
     find: 'Math.max(machine.wall, atLeast)',
     put: 'atLeast',
-    runs: withoutFaults({ clockErrorMs: -800 }),
+    runs: during('skewed-clock'),
   },
   {
     name: 'times: statements keep theirs when they move under a loan',
@@ -134,7 +134,7 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: 'src/node/writes/timestamps.ts',
     find: 'this.#last = { wall: wanted, elapsed };',
     put: '',
-    runs: withoutFaults({ clockErrorMs: 800 }),
+    runs: during('skewed-clock'),
   },
   {
     name: 'times: a transcript keeps them after a later write',
@@ -148,7 +148,7 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: `${DIRECTORY}/forwarded-times.ts`,
     find: 'lock.isHeld || sqlOrder.hasWriteAfter(index)',
     put: 'sqlOrder.hasWriteAfter(index)',
-    runs: withoutFaults(),
+    runs: during('commit-beside-holder'),
   },
   {
     name: 'times: the writes of earlier leaders overtake no transcript',
