@@ -1,6 +1,10 @@
 /** Sequences of events that random faults rarely produce. They run without probes, which would fail or get in their way. */
 import type { Client } from '../../../src/client/contract.ts';
-import { MAX_WAIT_MS, type Outage, type OutageContext } from '../../../src/tools/simulator/availability/contract.ts';
+import {
+  MAX_WAIT_MS,
+  type Outage,
+  type OutageContext,
+} from '../../../src/tools/simulator/availability/contract.ts';
 import type { Machine } from '../../../src/tools/simulator/cluster/machine.ts';
 import { demand, TENANT } from '../../../src/tools/simulator/contract.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
@@ -77,28 +81,37 @@ function overtakeBeforeTransfer(context: OutageContext): Promise<void> {
   });
 }
 
-/** A follower's transaction commits while a later one, which has begun on the leader, holds the lock. */
-function commitBesideHolder(context: OutageContext): Promise<void> {
+/** The commits of one loan overtake each other on their way to the leader. */
+function reorderCommits(context: OutageContext): Promise<void> {
   const { run } = context.cluster;
-  return withTimes(context, async (follower, leader) => {
-    const tx = await follower.begin({ mode: 'concurrent' });
-    await tx.execute(INSERT_TIME);
-    await run.sleep(20);
-    const holder = await leader.begin({ mode: 'immediate' });
-    await holder.execute(INSERT_TIME);
-    await Promise.all([tx.commit(), run.sleep(50).then(() => holder.commit())]);
+  const way = [context.peers[0]!.name, context.target.name] as const;
+  return withTimes(context, async (follower) => {
+    async function insert(): Promise<void> {
+      const tx = await follower.begin({ mode: 'immediate' });
+      await tx.execute(INSERT_TIME);
+      await run.sleep(1);
+      await tx.commit();
+    }
+    run.world.network.setPath(...way, { lossy: true, loss: 0, duplicate: 0, reorder: 0.3 });
+    await Promise.all(Array.from({ length: 40 }, insert));
+    run.world.network.setPath(...way, { lossy: false });
   });
 }
 
-/** The follower's clock is behind and then ahead, by less than the leader tolerates. Nothing overtakes its transactions. */
+/** The follower's clock is behind, and then gains in steps that the leader tolerates. Nothing overtakes its transactions. */
 function skewClock(context: OutageContext): Promise<void> {
+  const { process } = context.peers[0]!;
+  const jumps = [-600, ...new Array<number>(12).fill(600)];
   return withTimes(context, async (follower, leader) => {
-    for (const jumpMs of [-600, 1200, -600]) {
-      context.peers[0]!.process.clock.jumpWall(jumpMs);
+    for (const jumpMs of jumps) {
+      process.clock.jumpWall(jumpMs);
       await leader.execute(INSERT_TIME);
       await follower.transaction((tx) => tx.execute(INSERT_TIME));
-      await leader.execute(INSERT_TIME);
     }
+    process.clock.jumpWall(-jumps.reduce((sum, ms) => sum + ms));
+    const date = await leader.queryValue<number>('SELECT max(at) * 1000 FROM times');
+    const aheadMs = date - context.target.process.platform.clock.wallMs();
+    demand(aheadMs < 2000, () => `one clock has moved the date ahead by ${aheadMs} ms`);
   });
 }
 
@@ -116,7 +129,7 @@ async function reserveUnderLoan(context: OutageContext): Promise<void> {
 export const LOAN_OUTAGES: readonly Outage[] = [
   { name: 'replaced-leader-lends', target: 'leader', inject: lendAfterReplacement },
   { name: 'overtaken-before-transfer', target: 'leader', inject: overtakeBeforeTransfer },
-  { name: 'commit-beside-holder', target: 'leader', inject: commitBesideHolder },
+  { name: 'reordered-commits', target: 'leader', inject: reorderCommits },
   { name: 'skewed-clock', target: 'leader', inject: skewClock },
   { name: 'ids-under-loan', target: 'follower', inject: reserveUnderLoan },
 ];

@@ -127,14 +127,21 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: 'src/node/writes/timestamps.ts',
     find: 'agreed + TOLERANCE_MS',
     put: 'Infinity',
-    runs: withoutFaults({ clockErrorMs: 20_000 }),
+    runs: during('skewed-clock'),
+  },
+  {
+    name: 'times: a fast clock takes the date along in small steps',
+    file: 'src/node/writes/timestamps.ts',
+    find: 'agreed + TOLERANCE_MS',
+    put: 'wall + TOLERANCE_MS',
+    runs: during('skewed-clock'),
   },
   {
     name: 'times: the leader does not advance its date',
     file: 'src/node/writes/timestamps.ts',
     find: 'this.#last = { wall: wanted, elapsed };',
     put: '',
-    runs: during('skewed-clock'),
+    runs: withoutFaults({ clockErrorMs: 800 }),
   },
   {
     name: 'times: a transcript keeps them after a later write',
@@ -148,7 +155,7 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: `${DIRECTORY}/forwarded-times.ts`,
     find: 'lock.isHeld || sqlOrder.hasWriteAfter(index)',
     put: 'sqlOrder.hasWriteAfter(index)',
-    runs: during('commit-beside-holder'),
+    runs: withoutFaults(),
   },
   {
     name: 'times: the writes of earlier leaders overtake no transcript',
@@ -162,7 +169,7 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: `${DIRECTORY}/forwarded-times.ts`,
     find: 'from < loan.newestWall || ',
     put: '',
-    runs: embedded('loans', ['lossy'], { strands: 3 }),
+    runs: during('reordered-commits'),
   },
   {
     name: 'a transfer does not wait for open transactions',
