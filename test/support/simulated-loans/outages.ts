@@ -126,10 +126,27 @@ async function reserveUnderLoan(context: OutageContext): Promise<void> {
   await tx.commit();
 }
 
+/** A remote client begins a read-only transaction at a node that waits for its own transactions, and continues elsewhere. */
+async function beginDuringShutdown(context: OutageContext): Promise<void> {
+  const { cluster, target } = context;
+  const remote = context.connect({ followLeader: false }).database(TENANT);
+  await remote.query(COUNT);
+  const own = await embeddedAt(context, target).begin({ mode: 'readonly' });
+  const stopped = target.shutDown(MAX_WAIT_MS);
+  await cluster.run.sleep(100);
+  const tx = await remote.begin({ mode: 'readonly' });
+  await tx.query(COUNT);
+  await Promise.all([own.rollback(), stopped]);
+  await tx.query(COUNT);
+  await tx.commit();
+  target.start();
+}
+
 export const LOAN_OUTAGES: readonly Outage[] = [
   { name: 'replaced-leader-lends', target: 'leader', inject: lendAfterReplacement },
   { name: 'overtaken-before-transfer', target: 'leader', inject: overtakeBeforeTransfer },
   { name: 'reordered-commits', target: 'leader', inject: reorderCommits },
   { name: 'skewed-clock', target: 'leader', inject: skewClock },
   { name: 'ids-under-loan', target: 'follower', inject: reserveUnderLoan },
+  { name: 'begin-during-shutdown', target: 'follower', inject: beginDuringShutdown },
 ];

@@ -54,16 +54,16 @@ export function whileHoldingLock(inject: Inject, staysOpen: boolean): Inject {
       await tx.commit();
     }
 
-    async function keepAsking(): Promise<void> {
+    async function keepAsking(mode: TransactionMode): Promise<void> {
       while (!isOver) {
-        await increment(db).catch(ignoreRefusal);
+        await increment(db, mode).catch(ignoreRefusal);
         await run.sleep(STATEMENT_MS);
       }
     }
 
     const tx = await db.begin({ mode: 'immediate' });
     await tx.execute(INCREMENT);
-    const atTarget = [hold(tx).catch(ignoreRefusal), keepAsking(), keepAsking()];
+    const atTarget = [hold(tx).catch(ignoreRefusal), keepAsking('deferred'), keepAsking('immediate')];
     const outage = inject(context).finally(() => (isOver = true));
     const others = context.peers.flatMap((peer) => {
       const other = embeddedAt(context, peer);
@@ -145,8 +145,8 @@ export async function freezeBeforeGrant(context: OutageContext): Promise<void> {
 }
 
 /** Without a callback, because that would hide a failure by running again. */
-async function increment(db: Client): Promise<void> {
-  const tx = await db.begin({ mode: 'immediate' });
+async function increment(db: Client, mode: TransactionMode = 'immediate'): Promise<void> {
+  const tx = await db.begin({ mode });
   await tx.execute(INCREMENT);
   await tx.commit();
 }

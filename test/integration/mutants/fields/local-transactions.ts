@@ -204,6 +204,6 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     file: `${DIRECTORY}/local-transactions.ts`,
     find: 'this.#isLeaving = true;',
     put: '',
-    runs: during('follower-restarted-in-transactions'),
+    runs: during('begin-during-shutdown'),
   },
 ];
