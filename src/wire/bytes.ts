@@ -300,13 +300,14 @@ export class ByteReader {
 
   #take(count: number): number {
     const at = this.at;
-    if (count > this.end - at) throw malformed('the message ends too early');
+    if (count > this.end - at) throw truncated();
     this.at = at + count;
     return at;
   }
 
   u8(): number {
-    return this.bytes[this.#take(1)]!;
+    if (this.at >= this.end) throw truncated();
+    return this.bytes[this.at++]!;
   }
 
   u32(): number {
@@ -413,6 +414,10 @@ export function repeated<T>(count: number, read: () => T): T[] {
   const items: T[] = [];
   for (let i = 0; i < count; i++) items.push(read());
   return items;
+}
+
+function truncated(): QuorliteError {
+  return malformed('the message ends too early');
 }
 
 export function malformed(what: string): QuorliteError {

@@ -37,7 +37,9 @@ export class DropPlan {
     bytes: Uint8Array,
   ): Sliced<boolean> {
     if (context.level < Since.safeRebuilds) return false;
-    const { sql } = context.texts.read(new ByteReader(bytes));
+    const { sql, tableChange } = context.texts.read(new ByteReader(bytes));
+    const isIrrelevant = !(flags & FLAG_SCRIPT) && tableChange === null;
+    if (isIrrelevant && this.#provisional.size === 0) return false;
     const affected: number[] = [];
     if (flags & FLAG_SCRIPT) {
       for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {

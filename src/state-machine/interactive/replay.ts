@@ -63,10 +63,11 @@ function* replay(
   const { input, slicer } = context;
   const entryWall = context.host.wall;
   const count = input.uint() - calls;
-  const statements = new Statements(context, yield* planOf(context, notes, count));
+  const ends: number[] = [];
+  const statements = new Statements(context, yield* planOf(context, notes, count, ends));
   for (let position = 0; position < count; position++) {
     // A failing statement does not read all its parameters, so find its end first.
-    const end = endOfEncoded(input.bytes, input.at, context.end);
+    const end = ends[position] ?? endOfEncoded(input.bytes, input.at, context.end);
     const { flags, wall: ownWall, digest, ids } = readNote(notes, context.level);
     context.sequences.source = ids ? new IdSource({ ids }, null) : null;
     const wall = context.level >= Since.commitTime && flags & FLAG_ENTRY_TIME ? entryWall : ownWall;
@@ -103,16 +104,22 @@ function readNote(notes: ByteReader, level: number): Note {
   return { flags, wall, digest, ids };
 }
 
-/** Reads ahead through the whole transcript, without moving `notes` or the context's input. */
-function* planOf(context: CommandContext, notes: ByteReader, count: number): Sliced<DropPlan> {
+/** Reads ahead through the whole transcript, without moving `notes` or the context's input. Adds the end of each statement to `ends`. */
+function* planOf(
+  context: CommandContext,
+  notes: ByteReader,
+  count: number,
+  ends: number[],
+): Sliced<DropPlan> {
   const plan = new DropPlan();
   if (context.level < Since.safeRebuilds) return plan;
   const { bytes } = context.input;
   const ahead = new ByteReader(notes.bytes, notes.at);
   for (let position = 0, { at } = context.input; position < count; position++) {
     const end = endOfEncoded(bytes, at, context.end);
-    const noted = { position, ...readNote(ahead, context.level) };
-    yield* plan.add(context, noted, bytes.subarray(at, end));
+    const { flags, wall } = readNote(ahead, context.level);
+    yield* plan.add(context, { position, flags, wall }, bytes.subarray(at, end));
+    ends.push(end);
     at = end;
     if (context.slicer.due()) yield;
   }

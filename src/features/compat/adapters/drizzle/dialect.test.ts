@@ -175,7 +175,10 @@ test("UPDATEs with any clauses compile as in Drizzle's own dialect", () => {
   const value = fc.constantFrom<unknown>(undefined, null, 0, 'a', sql`${3}`, sql.placeholder('p'));
   const sets = fc.dictionary(
     fc.constantFrom(...Object.keys(getTableColumns(stamped)), 'unknown'),
-    fc.oneof(value, fc.constant(null).map(() => plain.plainId)),
+    fc.oneof(
+      value,
+      fc.constant(null).map(() => plain.plainId),
+    ),
     { minKeys: 1, maxKeys: 3 },
   );
   const clauses: ((query: SQLiteUpdate) => unknown)[] = [
