@@ -2,18 +2,18 @@
  * Runs one ORM application in each of three zones. Each copy embeds a Quorlite node, or uses a PostgreSQL primary in
  * zone 1 with standbys in the other zones. Both systems have their default options, and sync each write on a majority.
  * Prints the throughput of alternating rounds, without and with read leases, and exits with 1 if a goal is missed.
- * Takes about four minutes, and needs PostgreSQL's server programs.
+ * Takes about five minutes, and needs PostgreSQL's server programs.
  *
  *     npm run build && node bench/zones.mjs [checkout] [page] [insert] [mix] [OPTION…]
  *
  *     --orm drizzle      or kysely, or prisma, which is installed at its first use
- *     --runtime node     or bun or deno, after `npm ci --prefix test/runtimes`
+ *     --runtime node     or node24, bun or deno, after `npm ci --prefix test/runtimes`
  *     --nodes 3          or 5: the number of zones
  *     --delay-ms 1       the round trip between two zones
  *     --cache-mib N      gives both systems a cache of this size, and ten times as much data
  *     --leases off,on    the passes to run
  *     --callers PATTERN  runs only the matching placements, such as 'each'
- *     --rounds 3  --ms 1000  --warm-ms 4000
+ *     --rounds 3  --ms 1000  --warm-ms 10000
  *     --checkout DIR     takes Quorlite from another built checkout
  *     --profile DIR      writes a CPU profile of each application for each of Quorlite's rows (Node.js only)
  */
@@ -35,7 +35,7 @@ const DEFAULTS = {
   callers: '',
   rounds: '3',
   ms: '1000',
-  'warm-ms': '4000',
+  'warm-ms': '10000',
   checkout: join(import.meta.dirname, '..'),
   profile: '',
 };
@@ -54,7 +54,11 @@ const placements = Object.keys(PLACEMENTS).filter((name) => new RegExp(flags.cal
 for (const load of loads) requireOneOf('A load', load, LOADS);
 for (const pass of passes) requireOneOf('--leases', pass, ['off', 'on']);
 requireOneOf('--orm', flags.orm, ['drizzle', 'kysely', 'prisma']);
-requireOneOf('--runtime', flags.runtime, flags.profile ? ['node'] : ['node', 'bun', 'deno']);
+requireOneOf('--runtime', flags.runtime, [
+  'node',
+  'node24',
+  ...(flags.profile ? [] : ['bun', 'deno']),
+]);
 requireOneOf('--nodes', flags.nodes, ['3', '5']);
 
 function requireOneOf(name, value, choices) {

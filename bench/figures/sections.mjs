@@ -5,6 +5,7 @@
  */
 import { hiqliteProgram } from '../peers/competitors.mjs';
 import { installPglite } from '../support/pages.mjs';
+import { VARIANTS } from '../zones/table.mjs';
 
 const ROUNDS = '--rounds {3|1} --ms {500|50}';
 const DRIVER_ROUNDS = '--rounds {3|1} --seconds {0.7|0.1} --warm-seconds {2.5|0.1}';
@@ -24,7 +25,16 @@ export const SECTIONS = {
     command: `peers/run.mjs one-call ${ROUNDS} --warm-ms {5000|50}`,
   },
   'postgres-light': { seconds: 30, command: `peers/run.mjs light ${ROUNDS}` },
-  zones: { seconds: 250, command: 'zones.mjs --rounds {3|1} --ms {1000|50} --warm-ms {4000|50}' },
+  zones: { seconds: 300, command: 'zones.mjs --rounds {3|1} --ms {1000|50} --warm-ms {10000|50}' },
+  ...Object.fromEntries(
+    Object.entries(VARIANTS).map(([name, [, options]]) => [
+      name,
+      {
+        seconds: 80,
+        command: `zones.mjs checkout mix ${options} --callers each ${ROUNDS} --warm-ms {6000|50}`,
+      },
+    ]),
+  ),
   hiqlite: {
     seconds: 110,
     prepare: hiqliteProgram,

@@ -27,6 +27,18 @@ const GOALS_WITH_LEASES = {
   mix: [3, 3, 3, 3],
 };
 
+/** The published variants: the name of a section of `figures.mjs`, with its label and options. */
+export const VARIANTS = {
+  'zones-kysely': ['Kysely', '--orm kysely'],
+  'zones-prisma': ['Prisma', '--orm prisma'],
+  'zones-node24': ['Node.js 24', '--runtime node24'],
+  'zones-bun': ['Bun', '--runtime bun'],
+  'zones-deno': ['Deno', '--runtime deno'],
+  'zones-five': ['Five zones', '--nodes 5'],
+  'zones-far': ['30 ms between zones', '--delay-ms 30'],
+  'zones-large': ['Data of ten times the cache', '--cache-mib {16|8}'],
+};
+
 export function goalOf(load, placement, hasLeases) {
   return (hasLeases ? GOALS_WITH_LEASES : GOALS)[load][Object.keys(PLACEMENTS).indexOf(placement)];
 }
