@@ -28,13 +28,16 @@ interface Sticky {
   readonly begunAt: number;
   /** Whether it runs here, and not in the leader's gate. */
   readonly isLocal: boolean;
+  readonly isRemote: boolean;
+  /** Whether its commit or rollback has arrived. */
+  isEnding: boolean;
 }
 
 export class LocalTransactions {
   readonly #host: Node;
   #gate: TransactionGate | null = null;
   #borrower: Borrower | null = null;
-  /** From the begin to the commit or rollback, oldest first. */
+  /** From the begin to the outcome of the commit or rollback, oldest first. */
   readonly #sticky = new Map<string, Sticky>();
   #isLeaving = false;
 
@@ -54,10 +57,12 @@ export class LocalTransactions {
     const key = keyOf(write.database, step.id);
     const state = this.#gate?.stateOf(key);
     const begins = state === undefined && isBegin(step) && (step.flags & FLAG_STICKY) !== 0;
-    if (begins) this.#remember(key, this.#runsHere(write, step));
+    if (begins) this.#remember(key, write.isRemote, this.#runsHere(write, step));
+    const sticky = this.#sticky.get(key);
     // The gate may not have admitted the begin yet.
-    const isArriving = state === undefined && this.#sticky.get(key)?.isLocal === true;
-    if (step.action === 'commit' || step.action === 'rollback') this.#sticky.delete(key);
+    const isArriving = state === undefined && sticky?.isLocal === true && !sticky.isEnding;
+    const ends = step.action === 'commit' || step.action === 'rollback';
+    if (ends && sticky?.isEnding === false) this.#forgetAfter(write, key, sticky);
     if (state === undefined && !isArriving) return false;
     // Only the log can decide a commit that may have been sent before.
     if (state !== 'open' && body[0] !== STEP_CODE && !this.#gate?.wasAborted(key)) return false;
@@ -67,8 +72,17 @@ export class LocalTransactions {
     return true;
   }
 
-  #remember(key: string, isLocal: boolean): void {
-    this.#sticky.set(key, { begunAt: this.#host.now(), isLocal });
+  #forgetAfter(write: PendingWrite, key: string, sticky: Sticky): void {
+    const { done } = write;
+    sticky.isEnding = true;
+    write.done = (outcome) => {
+      this.#sticky.delete(key);
+      done?.(outcome);
+    };
+  }
+
+  #remember(key: string, isRemote: boolean, isLocal: boolean): void {
+    this.#sticky.set(key, { begunAt: this.#host.now(), isLocal, isRemote, isEnding: false });
     if (this.#sticky.size <= 2 * this.#host.options.limits.maxTransactions) return;
     const [oldest] = this.#sticky.keys();
     this.#sticky.delete(oldest!);
@@ -120,15 +134,21 @@ export class LocalTransactions {
     host.replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, done);
   }
 
-  /** Begins a shutdown. Returns a function that tells whether the transactions that now depend on this node have finished. */
+  /**
+   * Begins a shutdown. Returns a function that tells whether the transactions that depend on this node have finished. They
+   * include the later ones of embedded clients, because a callback runs again after a conflict.
+   */
   leave(): () => boolean {
     this.#isLeaving = true;
     const { options, replica } = this.#host;
-    const since = this.#host.now() - options.limits.transactionMs;
-    const keys = [...this.#sticky].filter(([, { begunAt }]) => begunAt > since).map(([key]) => key);
-    const hasEnded = (key: string): boolean =>
-      (this.#gate?.stateOf(key) ?? replica.proposals.gate?.stateOf(key)) === 'ended';
-    return () => keys.every((key) => !this.#sticky.has(key) || hasEnded(key));
+    const now = this.#host.now();
+    const isAwaited = ([key, { begunAt, isRemote, isEnding }]: [string, Sticky]): boolean => {
+      if (begunAt <= now - options.limits.transactionMs || (isRemote && begunAt > now))
+        return false;
+      const state = this.#gate?.stateOf(key) ?? replica.proposals.gate?.stateOf(key);
+      return isEnding || state !== 'ended';
+    };
+    return () => ![...this.#sticky].some(isAwaited);
   }
 
   running(): Iterable<Running> {

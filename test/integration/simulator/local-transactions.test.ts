@@ -328,6 +328,20 @@ describe('before a planned change', () => {
     expect(await values(cluster.embedded(far))).toEqual(['a']);
   });
 
+  test('a node that shuts down lets a callback run again after a conflict', async () => {
+    await open();
+    let stopped: Promise<unknown> | undefined;
+    const added = db.transaction(async (tx) => {
+      const n = await tx.queryValue<number>(ADD);
+      const isFirst = stopped === undefined;
+      stopped ??= shutDown(near);
+      await (isFirst ? cluster.embedded(far).execute(ADD) : sleep(100));
+      return n;
+    });
+    expect(await added).toBe(2);
+    await stopped;
+  });
+
   test('a follower that shuts down returns the loan of a transaction that takes too long', async () => {
     await open();
     await writing(db, 'slow');
