@@ -81,6 +81,8 @@ export class ClientTransactions {
     options: BeginOptions = {},
   ): Promise<T> {
     checkOptions('transaction', options, BEGIN_OPTIONS);
+    if (typeof body !== 'function')
+      throw badRequest('transaction expects a function: pass a list of statements to txn');
     const { driver, callLimits } = this.#parts;
     const { mode: first = 'concurrent', signal } = options;
     const deadline = driver.monotonicMs() + callLimits(options).timeoutMs;

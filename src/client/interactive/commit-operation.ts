@@ -5,7 +5,6 @@ import { checkLock, fencingStatement } from '../../wire/modules/locks/fencing.ts
 import { callOfPart } from '../../wire/modules/transaction-parts.ts';
 import { beginStatement, type CallStatement } from '../../wire/operation.ts';
 import { writeParams } from '../../wire/value.ts';
-import { checkOptions } from '../call-options.ts';
 import type { CommitOperation } from './contract.ts';
 
 /** `database` is that of the transaction. Throws `BAD_REQUEST`. */
@@ -15,7 +14,9 @@ export function encodeCommitOperation(
 ): Uint8Array {
   const call = callOf(Object(operation), database);
   if (!call)
-    throw badRequest('addToCommit expects one object with a topic, cache, counter or lock');
+    throw badRequest(
+      'addToCommit expects one object with either a topic, a cache, a counter or a lock',
+    );
   const out = new ByteWriter();
   beginStatement(out, call);
   writeParams(out, call.params);
@@ -24,7 +25,7 @@ export function encodeCommitOperation(
 
 function callOf(operation: CommitOperation, database: string | undefined): CallStatement | null {
   if (!('lock' in operation)) return callOfPart(operation);
-  checkOptions('the check of a lock', operation, ['lock']);
+  if (Object.keys(operation).length > 1) return null;
   const lock = checkLock(operation.lock, database);
   return lock ? fencingStatement(lock) : null;
 }

@@ -181,6 +181,8 @@ test('a refused operation leaves the transaction open, and fails it if nothing h
     void other.addToCommit(volatile);
   });
   expect((await expectCode(careless, 'BAD_REQUEST')).message).toContain('volatile');
+  const list = await expectCode(remote.transaction(['SELECT 1'] as never), 'BAD_REQUEST');
+  expect(list.message).toContain('txn');
   const reader = await follower.begin({ mode: 'readonly' });
   await expectCode(reader.addToCommit(event('c')), 'SQL_READ_ONLY');
   await reader.commit();

@@ -28,6 +28,10 @@ export async function runTransaction<T>(
   config: TransactionConfig,
   body: (scope: TransactionScope) => Promise<T>,
 ): Promise<T> {
+  if (Object(config).lock !== undefined)
+    throw badRequest(
+      "transaction has no option 'lock': call tx.addToCommit({ lock }) in the callback",
+    );
   checkOptions('transaction', config, ['behavior', 'retries']);
   const { behavior = connection.options.transactionMode } = config;
   const { retries = behavior === 'concurrent' ? ATTEMPTS.total - 1 : 0 } = config;
