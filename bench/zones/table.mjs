@@ -36,7 +36,7 @@ export const VARIANTS = {
   'zones-deno': ['Deno', '--runtime deno'],
   'zones-five': ['Five zones', '--nodes 5'],
   'zones-far': ['30 ms between zones', '--delay-ms 30'],
-  'zones-large': ['Data of ten times the cache', '--cache-mib {16|8}'],
+  'zones-large': ['Data of ten times the cache', '--cache-mib 8'],
 };
 
 export function goalOf(load, placement, hasLeases) {
