@@ -10,7 +10,7 @@ import { CACHE_OPERATIONS } from '../../wire/modules/cache.ts';
 import { COUNTER_OPERATIONS } from '../../wire/modules/counters.ts';
 import { LOCK_OPERATIONS } from '../../wire/modules/locks/operations.ts';
 import { TOPIC_OPERATIONS } from '../../wire/modules/topics/operations.ts';
-import { isImportRequest, Op } from '../../wire/operation.ts';
+import { Op } from '../../wire/operation.ts';
 import { isForward } from '../../wire/transaction-steps.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
@@ -22,7 +22,6 @@ const DATA_CODES = new Set<number>([
   Op.execute,
   Op.txn,
   Op.batch,
-  Op.action,
   ...[COUNTER_OPERATIONS, CACHE_OPERATIONS, LOCK_OPERATIONS, TOPIC_OPERATIONS]
     .flat()
     .map(({ code }) => code),
@@ -85,7 +84,7 @@ export class OwnCommands {
 }
 
 function changesOnlyData(operation: Uint8Array): boolean {
-  return isForward(operation) || (DATA_CODES.has(operation[0]!) && !isImportRequest(operation));
+  return isForward(operation) || DATA_CODES.has(operation[0]!);
 }
 
 function slotOf({ session, sequence }: CommandReader): Slot {

@@ -60,6 +60,14 @@ describe('round trips of a follower', () => {
     expect(await roundTrips(() => db.txn([{ sql: ADD }, { sql: ADD }]))).toBe(expected);
   });
 
+  test('consecutive writes take one each', async () => {
+    await open();
+    async function writeFive(): Promise<void> {
+      for (let i = 0; i < 5; i++) await db.execute(ADD);
+    }
+    expect(await roundTrips(writeFive)).toBe(5);
+  });
+
   test('F8: concurrent writes of both followers take one, and each gets its own result', async () => {
     await open();
     await atOther.execute(ADD);

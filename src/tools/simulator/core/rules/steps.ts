@@ -226,7 +226,10 @@ export class StepRules {
       voter === id ||
       (voter === to && options.shortcuts) ||
       (this.#contacts.get(`${id}/${term}/${voter}`) ?? 0) > requested;
-    demand(agree(membership, confirms), () => `${id} grants ${to} a read without a quorum (rule F1)`);
+    demand(
+      agree(membership, confirms),
+      () => `${id} grants ${to} a read without a quorum (rule F1)`,
+    );
   }
 
   #granted({ id }: VirtualReplica, { type, to, term }: Message): void {
