@@ -182,7 +182,7 @@ class Scenario {
     await run.sleep(random.between(0, 1000));
     run.log?.(`${outage.name} begins at ${target.name}`);
     await outage.inject(context);
-    for (const process of connected) process.kill();
+    for (const host of connected) host.kill();
     run.world.network.healAll();
     await run.sleep(AFTER_MS);
     await Promise.all(probes.map((probe) => probe.stop(this.#admin)));

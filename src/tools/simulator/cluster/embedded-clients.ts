@@ -44,10 +44,10 @@ export class EmbeddedClients {
   }
 
   #open(machine: Machine, node: VirtualNode, { database, timeoutMs }: EmbeddedOptions): Client {
-    const { process } = machine;
+    const { process: host } = machine;
     const calls = new Calls(machine, node);
     this.#calls.add(calls);
-    const driver = createEmbeddedDriver(explained(node.service, process), process.platform, true);
+    const driver = createEmbeddedDriver(explained(node.service, host), host.platform, true);
     const client = createClient(boundToProcess(driver, calls), { integers: 'auto', timeoutMs });
     return database === MAIN ? client : client.database(database);
   }
@@ -86,10 +86,10 @@ class Calls {
     const respond = (deliver: () => void): void => {
       if (this.isAlive && this.#pending.delete(fail)) deliver();
     };
-    const { process } = this.#machine;
-    if (process.paused || this.#postponed > 0) {
+    const { process: host } = this.#machine;
+    if (host.paused || this.#postponed > 0) {
       this.#postponed++;
-      process.platform.timers.soon(() => {
+      host.platform.timers.soon(() => {
         this.#postponed--;
         start(respond);
       });

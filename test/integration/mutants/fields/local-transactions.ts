@@ -88,6 +88,13 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
     runs: during('follower-disk-hung-with-lock', 'embedded-transaction'),
   },
   {
+    name: "a follower's transaction ends with the leader",
+    file: `${DIRECTORY}/local-transactions.ts`,
+    find: 'const isEmbedded = !isRemote',
+    put: 'const isEmbedded = false',
+    runs: during('leader-killed-in-transactions'),
+  },
+  {
     name: 'a transcript is resent without its session',
     file: `${DIRECTORY}/borrower.ts`,
     find: 'encodeCommand(command, operationBytes(step)',
