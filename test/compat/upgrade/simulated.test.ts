@@ -7,6 +7,7 @@ import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { seeds } from '../../support/campaign.ts';
 import { NEWEST_RELEASE, RELEASED_LEVELS } from '../../support/released.ts';
 import { releasedNode } from '../../support/released-node.ts';
+import { loansWorkload } from '../../support/simulated-loans/workload.ts';
 
 const upgradeFrom = RELEASED_LEVELS[NEWEST_RELEASE]!;
 let earlierRelease: Release;
@@ -61,3 +62,26 @@ test('databases are created and forked under faults after it', { timeout: 300_00
   expect(failure).toBeNull();
   expect(counts['databases forks']).toBeGreaterThan(0);
 });
+
+test.each(seeds(1))(
+  'embedded transactions continue during it, seed %i',
+  { timeout: 300_000 },
+  async (seed) => {
+    const { failure, counts } = await simulate(seed, {
+      engine: loadSqliteEngine(),
+      kind: 'node',
+      workloads: [loansWorkload],
+      swarm: {
+        upgrade: true,
+        upgradeFrom,
+        embedded: 1,
+        voters: 3,
+        slowLinks: false,
+        slowDisks: false,
+      },
+      earlierRelease,
+    });
+    expect(failure).toBeNull();
+    expect(counts['loans embedded calls']).toBeGreaterThan(0);
+  },
+);

@@ -63,7 +63,11 @@ export function whileHoldingLock(inject: Inject, staysOpen: boolean): Inject {
 
     const tx = await db.begin({ mode: 'immediate' });
     await tx.execute(INCREMENT);
-    const atTarget = [hold(tx).catch(ignoreRefusal), keepAsking('deferred'), keepAsking('immediate')];
+    const atTarget = [
+      hold(tx).catch(ignoreRefusal),
+      keepAsking('deferred'),
+      keepAsking('immediate'),
+    ];
     const outage = inject(context).finally(() => (isOver = true));
     const others = context.peers.flatMap((peer) => {
       const other = embeddedAt(context, peer);
