@@ -59,13 +59,22 @@ export function decodeLoanGrant([result]: readonly StatementResult[]): LoanGrant
   return { wall: Number(result!.lastInsertRowid), index: result!.rowsAffected };
 }
 
-/** The response to the keep-alive of a loan has the number of writes and transactions that wait for it. */
-export function encodeWaiting(count: number): StatementResult[] {
-  return [{ rowsAffected: count, lastInsertRowid: 0 }];
+/** The response to the keep-alive of a loan. */
+export interface LoanState {
+  /** The number of writes and transactions that wait for it. */
+  readonly waiting: number;
+  /** Whether no further transaction may start under it. */
+  readonly isRecalled: boolean;
 }
 
-export function decodeWaiting([result]: readonly StatementResult[]): number {
-  return result?.rowsAffected ?? 0;
+export function encodeLoanState({ waiting, isRecalled }: LoanState): StatementResult[] {
+  return [{ rowsAffected: waiting, lastInsertRowid: Number(isRecalled) }];
+}
+
+/** A lost loan has no result. */
+export function decodeLoanState([result]: readonly StatementResult[]): LoanState {
+  if (result === undefined) return { waiting: 0, isRecalled: true };
+  return { waiting: result.rowsAffected, isRecalled: Number(result.lastInsertRowid) === 1 };
 }
 
 /** The first id of a block that was reserved from a sequence. */

@@ -7,7 +7,7 @@
 import { randomId } from '../../platform/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
-import { decodeLoanGrant, decodeWaiting } from '../../wire/control-results.ts';
+import { decodeLoanGrant, decodeLoanState } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { COMMIT_CODE, STEP_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
@@ -30,7 +30,7 @@ import type { Request, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
 import { Loan } from './loan.ts';
 
-/** A node that has not applied the index of a grant after this long, besides round trips, keeps the others waiting. */
+/** A node that has not applied the earlier writes after this long, besides round trips, keeps the others waiting. */
 const LATE_MS = 200;
 /** The transactions that wait for a loan have their own timeouts. */
 const UNLIMITED_MS = Number.MAX_SAFE_INTEGER;
@@ -41,11 +41,16 @@ type Fields = Pick<Step, 'action' | 'id'> & Partial<Step>;
 /** A loan from its request to its return. */
 interface Borrowing {
   readonly id: string;
-  readonly granted: (loan: Loan) => void;
-  readonly failed: (error: QuorliteError) => void;
+  /** The callbacks of the transaction that is next. */
+  granted: () => void;
+  failed: (error: QuorliteError) => void;
   /** The request or the keep-alive that has no response yet. */
   pending: PendingWrite | null;
   loan: Loan | null;
+  /** Since when the next transaction has waited for earlier writes, although this node has the loan. */
+  waitsSince: number | null;
+  /** The number of commits under the loan that this node has not applied. */
+  unapplied: number;
   /** Stops waiting for a log index. */
   cancel(): void;
 }
@@ -69,10 +74,31 @@ export class Borrower {
     return applyWaiters.applied < this.#late.index && raft.term === this.#late.term;
   }
 
-  /** Calls `granted` when this node has the lock and has applied all earlier writes, unless `giveBack` comes first. */
+  loanOf(database: DatabaseId): Loan | undefined {
+    return this.#borrowings.get(database)?.loan ?? undefined;
+  }
+
+  /**
+   * Calls `granted` when this node has the lock and has applied all earlier writes, unless `giveBack` or another call comes
+   * first. A loan that was not given back continues.
+   */
   borrow(database: DatabaseId, granted: Borrowing['granted'], failed: Borrowing['failed']): void {
-    const id = this.#prefix + this.#count++;
-    const borrowing: Borrowing = { id, granted, failed, pending: null, loan: null, cancel() {} };
+    const kept = this.#borrowings.get(database);
+    if (kept !== undefined) {
+      Object.assign(kept, { granted, failed, waitsSince: this.#host.now() });
+      if (kept.unapplied === 0) use(kept);
+      return;
+    }
+    const borrowing: Borrowing = {
+      id: this.#prefix + this.#count++,
+      granted,
+      failed,
+      pending: null,
+      loan: null,
+      waitsSince: null,
+      unapplied: 0,
+      cancel() {},
+    };
     this.#borrowings.set(database, borrowing);
     if (!this.isLate) this.#request(database, borrowing);
   }
@@ -80,21 +106,17 @@ export class Borrower {
   #request(database: DatabaseId, borrowing: Borrowing): void {
     const step: Fields = { action: 'borrow', id: borrowing.id, number: 1 };
     this.#ask(database, borrowing, step, ({ ticket, results }) => {
-      if ('code' in results) borrowing.failed(results);
-      else
-        this.#use(borrowing, new Loan(this.#host, borrowing.id, ticket, decodeLoanGrant(results)));
+      if ('code' in results) {
+        borrowing.failed(results);
+        return;
+      }
+      const { applyWaiters } = this.#host.replica;
+      const loan = new Loan(this.#host, borrowing.id, ticket, decodeLoanGrant(results));
+      borrowing.loan = loan;
+      borrowing.waitsSince = this.#host.now();
+      if (loan.index <= applyWaiters.applied) use(borrowing);
+      else borrowing.cancel = applyWaiters.wait(loan.index, () => use(borrowing));
     });
-  }
-
-  #use(borrowing: Borrowing, loan: Loan): void {
-    const { applyWaiters } = this.#host.replica;
-    const use = (): void => {
-      loan.use();
-      borrowing.granted(loan);
-    };
-    borrowing.loan = loan;
-    if (loan.index <= applyWaiters.applied) use();
-    else borrowing.cancel = applyWaiters.wait(loan.index, use);
   }
 
   /** Returns the loan, or withdraws its request. The commits under it have been sent. */
@@ -103,6 +125,7 @@ export class Borrower {
     if (borrowing === undefined) return;
     this.#borrowings.delete(database);
     borrowing.cancel();
+    borrowing.waitsSince = null;
     const { pending, id } = borrowing;
     if (pending) this.#host.replica.proposals.abandon(pending, () => transactionEnded('withdrawn'));
     const { requestMs } = this.#host.timeouts;
@@ -113,13 +136,13 @@ export class Borrower {
   check(database: DatabaseId, isWorking: boolean): void {
     const borrowing = this.#borrowings.get(database);
     if (borrowing === undefined) return;
-    const { loan, pending } = borrowing;
+    const { loan, pending, waitsSince } = borrowing;
     if (loan === null) {
       if (pending === null && !this.isLate) this.#request(database, borrowing);
       return;
     }
     const lateMs = LATE_MS + 2 * this.#host.timeouts.quorumRttMs;
-    if (!loan.isInUse && this.#host.now() - loan.grantedAt > lateMs) {
+    if (waitsSince !== null && this.#host.now() - waitsSince > lateMs) {
       this.#late = loan;
       this.giveBack(database);
       this.borrow(database, borrowing.granted, borrowing.failed);
@@ -131,8 +154,12 @@ export class Borrower {
     const flags = FLAG_KEEP_ALIVE | (isWorking ? FLAG_WORKING : 0);
     const statement = encodeStatement('', undefined);
     const step: Fields = { action: 'statement', id, ticket, flags, statement };
+    const sentAt = this.#host.now();
     this.#ask(database, borrowing, step, ({ results }) => {
-      loan.waiting = 'code' in results ? 0 : decodeWaiting(results);
+      const { waiting, isRecalled } = decodeLoanState('code' in results ? [] : results);
+      loan.waiting = waiting;
+      loan.isRecalled ||= isRecalled;
+      loan.confirmedAt = sentAt;
     });
   }
 
@@ -186,7 +213,25 @@ export class Borrower {
     const { done } = write;
     if (loan && done && transaction.mode === 'immediate')
       write.done = (outcome) => done(withoutConflict(outcome));
+    // A long write starts only when the loan is back.
+    if (loan && isLong) loan.isRecalled = true;
+    if (loan && needsLog) this.#countUntilApplied(write);
     this.#host.replica.proposals.route(write);
+  }
+
+  /** A commit that gets no log index may still be applied. It stays counted, so a transaction that waits for it gets a new loan. */
+  #countUntilApplied(write: PendingWrite): void {
+    const { done, database } = write;
+    const borrowing = this.#borrowings.get(database)!;
+    const applied = (): void => {
+      if (--borrowing.unapplied === 0) use(borrowing);
+    };
+    borrowing.unapplied++;
+    if (done === null) return;
+    write.done = (outcome) => {
+      done(outcome);
+      if (outcome.index > 0) this.#host.replica.applyWaiters.wait(outcome.index, applied);
+    };
   }
 
   /** Sends the `execute` that reserves a block of ids. */
@@ -203,6 +248,13 @@ export class Borrower {
     const own = Math.floor(this.#host.options.platform.clock.wallMs());
     return snapshot?.loan?.wall(earliest) ?? Math.max(earliest, own);
   }
+}
+
+/** Lets the next transaction start, if one waits. */
+function use(borrowing: Borrowing): void {
+  if (borrowing.waitsSince === null) return;
+  borrowing.waitsSince = null;
+  borrowing.granted();
 }
 
 function encoderOf(code: number, fields: Fields): (out: ByteWriter) => void {

@@ -368,21 +368,14 @@ export class Executor {
   /** Only transactions wait in its queue. Other writes wait on the leader. */
   #borrowedLock(id: DatabaseId, borrower: Borrower): WriteLock<Holder> {
     const { proposals } = this.#host.replica;
-    let newest: Loan | undefined;
-    const lock = new WriteLock<Holder>({
+    const lock: WriteLock<Holder> = new WriteLock<Holder>({
       enqueue: (write) => proposals.route(write),
       sqlWrites: () => proposals.submittedSql,
-      whenDrained: (run) => {
-        const granted = (loan: Loan): void => {
-          newest = loan;
-          run();
-        };
-        borrower.borrow(id, granted, (error) => this.end(must(lock.holder), error));
-      },
-      chainEnded: () => borrower.giveBack(id),
+      whenDrained: (run) => borrower.borrow(id, run, (error) => this.end(must(lock.holder), error)),
+      loan: { current: () => borrower.loanOf(id), giveBack: () => borrower.giveBack(id) },
       betweenEntries,
       granted: (holder, inherited, hasWaited) =>
-        this.#granted(holder, inherited, hasWaited, newest),
+        this.#granted(holder, inherited, hasWaited, borrower.loanOf(id)),
     });
     return lock;
   }

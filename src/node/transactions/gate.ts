@@ -10,7 +10,7 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { fitsShare } from '../../util/shares.ts';
 import { decodeCommand } from '../../wire/command.ts';
-import { encodeWaiting } from '../../wire/control-results.ts';
+import { encodeLoanState, type LoanState } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { lockUnsupported } from '../../wire/held-lock.ts';
 import { COMMIT_CODE, isStep, runsSql, STEP_CODE } from '../../wire/operation.ts';
@@ -229,7 +229,7 @@ export class TransactionGate implements WriteGate {
       const isLoan = holder?.kind === 'lock' && holder.isLoan;
       if (isLoan) this.#suspects.add(holder.database);
       const results = isLoan
-        ? encodeWaiting(holder.database.lock.waiting + holder.database.long.waiting)
+        ? encodeLoanState(this.#loanState(holder))
         : [];
       proposals.answer(write, outcomeOf(holder, results));
       return;
@@ -250,6 +250,12 @@ export class TransactionGate implements WriteGate {
     } else if (named) executor.send(named, { type: 'step', request });
     else if (this.#pause && !isLockOnly(action, flags)) this.#pause.parked.push(write);
     else this.#begin(request);
+  }
+
+  /** A loan is recalled for a transfer, and for a token's transaction, because users get the lock in rotation. */
+  #loanState({ database: { lock, long }, user }: Holder): LoanState {
+    const isRecalled = this.#pause !== null || lock.waiters.some((next) => next.user !== user);
+    return { waiting: lock.waiting + long.waiting, isRecalled };
   }
 
   /** A step with what another node wants in the log. */

@@ -1,16 +1,14 @@
 /**
- * The write lock of one database, as the leader has lent it to this node. The node's transactions run back to back under
- * it, each on the pages of its predecessor. The leader validates their commits, so a lost loan can only cause conflicts.
+ * The write lock of one database, as the leader has lent it to this node. The transactions that are waiting then run back
+ * to back under it. The leader validates their commits, so a lost loan can only cause conflicts.
  */
 
 import type { LoanGrant } from '../../wire/control-results.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
 import type { Host } from './host.ts';
 
-/** No further transaction starts under a loan of this age, so that other nodes get their turn. */
-const LOAN_MS = 10;
-/** A handover takes about this many round trips. A loan may last as long, or a distant node would mostly wait. */
-const HANDOVER_ROUND_TRIPS = 3;
+/** No further transaction starts if the leader has not confirmed the loan for this long, besides round trips. */
+const SILENT_MS = 300;
 /** Two clocks that differ by at most this count as equal. */
 export const EQUAL_CLOCKS_MS = 1000;
 
@@ -21,16 +19,20 @@ export class Loan {
   readonly index: LogIndex;
   /** This node's term when it got the grant. */
   readonly term: Term;
-  /** Monotonic milliseconds. */
-  readonly grantedAt: number;
   /** Whether the times that statements have taken from this node's clock are usable. */
   readonly isClockRight: boolean;
   /** The number of writes and transactions that wait for it on the leader, as of the last keep-alive. */
   waiting = 0;
+  /** The number of transactions that may still follow its holder. Null until the first one has it. */
+  successors: number | null = null;
+  /** Whether it must be returned after its holder. */
+  isRecalled = false;
+  /** When the leader last confirmed it, in monotonic milliseconds. */
+  confirmedAt: number;
   readonly #host: Host;
+  readonly #grantedAt: number;
   readonly #grantedWall: number;
   #newestWall = 0;
-  #usedFrom = Infinity;
 
   constructor(host: Host, id: string, ticket: number, { wall, index }: LoanGrant) {
     this.#host = host;
@@ -38,29 +40,22 @@ export class Loan {
     this.ticket = ticket;
     this.index = index;
     this.term = host.replica.raft.term;
-    this.grantedAt = host.now();
+    this.#grantedAt = host.now();
+    this.confirmedAt = this.#grantedAt;
     this.#grantedWall = wall;
     this.isClockRight = Math.abs(host.options.platform.clock.wallMs() - wall) <= EQUAL_CLOCKS_MS;
   }
 
-  /** This node has applied `index`. */
-  use(): void {
-    this.#usedFrom = this.#host.now();
-  }
-
-  get isInUse(): boolean {
-    return this.#usedFrom !== Infinity;
-  }
-
   /** Whether it must be returned before the next transaction. */
   get isDue(): boolean {
-    const handoverMs = HANDOVER_ROUND_TRIPS * this.#host.timeouts.quorumRttMs;
-    return this.#host.now() - this.#usedFrom >= Math.max(LOAN_MS, handoverMs);
+    const { replica, timeouts } = this.#host;
+    const isSilent = this.#host.now() - this.confirmedAt > SILENT_MS + 2 * timeouts.quorumRttMs;
+    return !this.successors || this.isRecalled || isSilent || replica.raft.term !== this.term;
   }
 
   /** The leader's date, which this node's clock does not affect. It never decreases, and is not before `atLeast`. */
   wall(atLeast: number = 0): number {
-    const wall = this.#grantedWall + Math.floor(this.#host.now() - this.grantedAt);
+    const wall = this.#grantedWall + Math.floor(this.#host.now() - this.#grantedAt);
     this.#newestWall = Math.max(this.#newestWall, wall, atLeast);
     return this.#newestWall;
   }

@@ -4,7 +4,7 @@
  *
  * A holder that `admitsWrites` excludes only other holders. Writes bypass it, and its snapshot then lacks them.
  *
- * In a gate for local transactions, the leader must lend the lock first. A loan lasts as long as one snapshot is passed on.
+ * In a gate for local transactions, the leader must lend the lock first. A loan serves the transactions that are waiting when it arrives.
  */
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
@@ -40,8 +40,8 @@ export interface LockDeps<Holder> {
   whenDrained(run: () => void): void;
   /** Calls `run` when they are in the log. */
   whenProposed?(run: () => void): void;
-  /** A holder has left, and no other one continues on its snapshot. */
-  chainEnded?(): void;
+  /** Only on a borrower. `giveBack` also withdraws a request. */
+  readonly loan?: { current(): Loan | undefined; giveBack(): void };
   /** Calls `run` when a snapshot may be taken, unless the holder or its database is gone by then. */
   betweenEntries(holder: Holder, run: () => void): void;
   /** All earlier writes are in `inherited`, or else in the state machine. For a loan, they may only be in the log. */
@@ -123,8 +123,9 @@ export class WriteLock<Holder extends Holding> {
     const { next } = this.#queue;
     if (this.#holder?.kind !== 'transaction' || next?.kind !== 'transaction') return false;
     if (this.#queue.hasWriteBefore(next)) return false;
-    if (this.#reserved !== null || this.#chain >= CHAIN_MAX || loan?.isDue) return false;
-    // A holder must see the writes that preceded its arrival, even if they bypass it, or wait on the leader.
+    if (this.#reserved !== null || this.#chain >= CHAIN_MAX) return false;
+    if (loan && !this.#canKeepLoan()) return false;
+    // A holder must see the writes that preceded its arrival, even if they bypass it.
     const needed = next.admitsWrites || loan ? this.#writesAtArrival.get(next)! : this.#otherWrites;
     return (
       needed <= this.#writesAtSnapshot && !pages.isExpired && pages.occupiedBytes < CHAIN_BYTES
@@ -141,6 +142,13 @@ export class WriteLock<Holder extends Holding> {
     const before = this.#deps.sqlWrites();
     propose();
     this.#commits += this.#deps.sqlWrites() - before;
+  }
+
+  /** The next waiter must see the writes that preceded its arrival. Those that followed the loan's request wait on the leader. */
+  #canKeepLoan(): boolean {
+    const { next } = this.#queue;
+    if (next === undefined || this.#deps.loan?.current()?.isDue !== false) return false;
+    return this.#writesAtArrival.get(next)! <= this.#writesAtSnapshot;
   }
 
   /** Queues a plain write. */
@@ -196,7 +204,7 @@ export class WriteLock<Holder extends Holding> {
 
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
-    if (inherited === null) this.#deps.chainEnded?.();
+    if (inherited === null && !this.#canKeepLoan()) this.#deps.loan?.giveBack();
     if (this.#reserved !== null) {
       if (!this.#isShared) this.#deps.whenDrained(this.#reserved);
       return;
@@ -215,10 +223,14 @@ export class WriteLock<Holder extends Holding> {
     this.#holder = holder;
     this.#chain = inherited === null ? 0 : this.#chain + 1;
     if (holder.admitsWrites) this.#admitWrites();
-    if (inherited === null) this.#writesAtSnapshot = this.#otherWrites;
+    const keptLoan = deps.loan?.current();
+    if (keptLoan) keptLoan.successors!--;
+    else if (inherited === null) this.#writesAtSnapshot = this.#otherWrites;
     const writes = this.#writesAtSnapshot;
     const drained = (): void => {
       this.#drainedWrites = writes;
+      const loan = deps.loan?.current();
+      if (loan) loan.successors ??= this.#queue.size;
       if (this.#reserved === null) deps.granted(holder, null, hasWaited);
       else {
         // One of the drained writes was deferred, and keeps its place before this holder.
