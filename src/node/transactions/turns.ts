@@ -78,9 +78,11 @@ export class Turns {
     this.#contention.forgetOld(now);
     for (const database of databases) {
       this.#checkHolder(database, now);
-      // A borrower's holder waits for its loan.
+      // A holder without a snapshot still waits, for a loan or for earlier writes.
       const { holder, waiters } = database.lock;
-      for (const waiter of [...waiters, ...(holder ? [holder] : [])].filter(hasTurn)) {
+      for (const waiter of [...waiters, ...(holder?.snapshot === null ? [holder] : [])].filter(
+        hasTurn,
+      )) {
         const { state } = waiter;
         if (state.name === 'awaitingLock' && now - state.work.since > WAIT_MS)
           this.#deps.endTurn(waiter);

@@ -65,6 +65,15 @@ test.each([
   expect(snapshot.pages.isClosed).toBe(!isPassed);
 });
 
+test('a holder that leaves while it waits for the log is not granted the lock', () => {
+  const { lock, drain } = setUp();
+  lock.acquire(A);
+  lock.acquire(B);
+  lock.release(A, null, false);
+  lock.acquire(A);
+  expect(drain()).toEqual(['B waited']);
+});
+
 test('a bare lock passes on no snapshot', () => {
   const { lock, drain } = setUp();
   const bare = named('L', 'lock');

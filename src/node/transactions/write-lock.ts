@@ -64,6 +64,8 @@ export class WriteLock<Holder extends Holding> {
   readonly #deps: LockDeps<Holder>;
   readonly #queue = new LockQueue<Holder>();
   #holder: Holder | null = null;
+  /** Counts the changes of `#holder`, so that a callback can tell whether its holder has left. */
+  #passes = 0;
   /** Number of times that the holder's snapshot was inherited. */
   #chain = 0;
   /** The number of commits that holders have queued for the log. */
@@ -204,6 +206,7 @@ export class WriteLock<Holder extends Holding> {
 
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
+    this.#passes++;
     if (inherited === null && !this.#canKeepLoan()) this.#deps.loan?.giveBack();
     if (this.#reserved !== null) {
       if (!this.#isShared) this.#deps.whenDrained(this.#reserved);
@@ -227,7 +230,9 @@ export class WriteLock<Holder extends Holding> {
     if (keptLoan) keptLoan.successors!--;
     else if (inherited === null) this.#writesAtSnapshot = this.#otherWrites;
     const writes = this.#writesAtSnapshot;
+    const passes = this.#passes;
     const drained = (): void => {
+      if (this.#passes !== passes) return;
       this.#drainedWrites = writes;
       const loan = deps.loan?.current();
       if (loan) loan.successors ??= this.#queue.size;
