@@ -228,9 +228,7 @@ export class TransactionGate implements WriteGate {
       if (holder) executor.send(holder, { type: flags & FLAG_WORKING ? 'working' : 'heard' });
       const isLoan = holder?.kind === 'lock' && holder.isLoan;
       if (isLoan) this.#suspects.add(holder.database);
-      const results = isLoan
-        ? encodeLoanState(this.#loanState(holder))
-        : [];
+      const results = isLoan ? encodeLoanState(this.#loanState(holder)) : [];
       proposals.answer(write, outcomeOf(holder, results));
       return;
     }

@@ -113,6 +113,27 @@ describe('on a follower', () => {
     expect(ms).toBeLessThan(15 * ROUND_TRIP_MS);
   });
 
+  test('its callers get the lock as often as those of the leader, even if they cannot share pages', async () => {
+    await open();
+    const until = cluster.world.nowMs + 3000;
+    async function commitsOf(client: Client): Promise<number> {
+      let commits = 0;
+      for (; cluster.world.nowMs < until; commits++) {
+        const tx = await client.begin();
+        await tx.query(ADD);
+        await tx.addToCommit({ counter: 'commits', add: 1 });
+        await sleep(15);
+        await tx.commit();
+      }
+      return commits;
+    }
+    const counts = await Promise.all(
+      [near, near, near, leader, leader, leader].map((id) => commitsOf(cluster.embedded(id))),
+    );
+    expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(2);
+    expect(await db.queryValue('SELECT n FROM total')).toBe(counts.reduce((a, b) => a + b));
+  });
+
   test('a transaction does not join a loan before an earlier write of its node', async () => {
     await open();
     const first = await writing(db, 'a');
@@ -310,6 +331,19 @@ describe('before a planned change', () => {
     await Promise.all([tx.commit(), changed, ...waiting]);
     expect(await db.queryValue('SELECT n FROM total')).toBe(4);
     expect(cluster.leader()!.id).not.toBe(leader);
+  });
+
+  test('a transfer recalls a loan that would outlast its second', async () => {
+    await open();
+    const all = Array.from({ length: 8 }, async () => {
+      const tx = await db.begin();
+      await tx.query(ADD);
+      await sleep(300);
+      await tx.commit();
+    });
+    await sleep(100);
+    expect(await timed(changes.transfer)).toBeLessThan(700);
+    await Promise.all(all);
   });
 
   test('a transfer waits for a second at most', async () => {

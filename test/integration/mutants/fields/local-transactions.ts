@@ -26,10 +26,17 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
   },
   {
     name: 'a loan never becomes due',
-    file: `${DIRECTORY}/write-lock.ts`,
-    find: ' || loan?.isDue',
+    file: `${DIRECTORY}/loan.ts`,
+    find: '!this.successors || ',
     put: '',
     runs: during('follower-busy-with-lock', 'embedded-transaction'),
+  },
+  {
+    name: "a transaction starts before its predecessor's commit is applied",
+    file: `${DIRECTORY}/borrower.ts`,
+    find: 'kept.unapplied === 0',
+    put: 'true',
+    runs: withoutFaults(),
   },
   {
     name: 'a transaction joins a loan before an earlier write of its node',
