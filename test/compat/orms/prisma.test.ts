@@ -106,11 +106,16 @@ test('with a short-lived client, a statement is one request', async () => {
       return fetch(`${url}/v1/stream`, { method, headers, body: await request.arrayBuffer() });
     },
   });
-  const fresh = (): Generated =>
-    new PrismaClient({ adapter: new PrismaQuorlite(binding.connect()) });
-  const made = await fresh().sample.create({ data: { id: 7, on: true, at: new Date() } });
+  const fresh = (options?: PrismaOptions): Generated =>
+    new PrismaClient({ adapter: new PrismaQuorlite(binding.connect(), options) });
+  const data = { id: 7, on: true, at: new Date() };
+  const made = await fresh({ timestampFormat: 'iso8601' }).sample.create({ data });
   expect(await fresh().sample.findUnique({ where: { id: 7 } })).toEqual(made);
   expect(binding.counts).toEqual({ single: 2, connected: 0 });
+  const unset = fresh();
+  for (const _ of [1, 2]) expect(await unset.sample.count({ where: { at: data.at } })).toBe(1);
+  // The stored format is checked once, with two reads.
+  expect(binding.counts).toEqual({ single: 6, connected: 0 });
   await add(fresh(), 'nested@example.com');
   expect(await fresh().post.count()).toBe(1);
 });
@@ -158,6 +163,21 @@ test.each([
   const data = { at: new Date(1234) };
   expect(await open({ timestampFormat }).sample.create({ data })).toMatchObject(data);
   expect(await project.client.queryValue('SELECT at FROM Sample')).toBe(stored);
+});
+
+test('without timestampFormat, a date is refused if the database stores numbers', async () => {
+  await open({ timestampFormat: 'unixepoch-ms' }).sample.create({ data: { at: new Date(1234) } });
+  const where = { at: { lt: new Date(1000) } };
+  const refusal = /Sample\.at.*timestampFormat/s;
+  const unset = open({}, { ...project.client });
+  await expect(unset.sample.deleteMany({ where })).rejects.toThrow(refusal);
+  await expect(unset.$transaction([unset.sample.deleteMany({ where })])).rejects.toThrow(refusal);
+  await expect(unset.sample.create({ data: { at: new Date() } })).rejects.toThrow(refusal);
+  expect(await unset.sample.count()).toBe(1);
+  expect(await open({ timestampFormat: 'unixepoch-ms' }).sample.count({ where })).toBe(0);
+
+  await open({ timestampFormat: 'iso8601' }).sample.updateMany({ data: { at: new Date(1234) } });
+  expect(await unset.$transaction([unset.sample.count({ where })])).toEqual([0]);
 });
 
 describe("compared with Prisma's libSQL adapter", () => {

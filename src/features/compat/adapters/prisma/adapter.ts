@@ -24,6 +24,7 @@ import type {
   PrismaTransaction,
 } from './contract.ts';
 import { adapterError, throwAsPrisma, throwWithCode } from './errors.ts';
+import { requireIsoDates } from './timestamps.ts';
 import { type TimestampFormat, toParameter, toPrismaRows } from './values.ts';
 
 const NAME = 'quorlite/prisma';
@@ -32,7 +33,7 @@ const NAME = 'quorlite/prisma';
 export interface PrismaOptions extends AdapterOptions {
   /**
    * How a `DateTime` is stored. Use `'unixepoch-ms'` for a database that Prisma wrote without a
-   * driver adapter. Default: `'iso8601'`.
+   * driver adapter. Default: `'iso8601'`, after a check that the database stores no dates as numbers.
    */
   readonly timestampFormat?: TimestampFormat | undefined;
 }
@@ -51,7 +52,6 @@ export class PrismaQuorlite {
   readonly adapterName: string = NAME;
   readonly #source: ClientSource;
   readonly #options: PrismaOptions;
-  readonly #format: TimestampFormat;
 
   constructor(client: ClientSource, options: PrismaOptions = {}) {
     checkAdapterOptions('PrismaQuorlite', options, ['timestampFormat', 'transactionMode']);
@@ -61,13 +61,12 @@ export class PrismaQuorlite {
     }
     this.#source = client;
     this.#options = options;
-    this.#format = timestampFormat;
   }
 
   /** Called by Prisma to open the connection. */
   async connect(): Promise<PrismaConnection> {
     const { connection, close } = await openSource(this.#source, this.#options);
-    const format = this.#format;
+    const format = this.#options.timestampFormat;
     return {
       ...queryable(connection, connection, format),
       async executeScript(script) {
@@ -86,7 +85,7 @@ export class PrismaQuorlite {
 function queryable(
   connection: Connection,
   runner: Runner,
-  format: TimestampFormat,
+  format: TimestampFormat | undefined,
 ): PrismaQueryable {
   async function send(given: string, params: readonly unknown[]): Promise<ArrayResult> {
     const sql = withPositions(given);
@@ -95,8 +94,13 @@ function queryable(
     return runner.run(sql, bindNumbers(params, typeof known === 'string' ? known : await known));
   }
   function run({ sql, args, argTypes }: PrismaQuery): Promise<ArrayResult> {
-    const params = args.map((value, i) => toParameter(value, argTypes[i]?.scalarType, format));
-    return send(sql, params).catch(throwAsPrisma);
+    const types = args.map((_, i) => argTypes[i]?.scalarType);
+    const params = args.map((value, i) => toParameter(value, types[i], format ?? 'iso8601'));
+    const hasDate = types.includes('datetime') || args.some((value) => value instanceof Date);
+    if (format !== undefined || !hasDate) return send(sql, params).catch(throwAsPrisma);
+    return requireIsoDates(connection)
+      .then(() => send(sql, params))
+      .catch(throwAsPrisma);
   }
   return {
     provider: 'sqlite',
@@ -108,7 +112,7 @@ function queryable(
 
 async function transaction(
   connection: Connection,
-  format: TimestampFormat,
+  format: TimestampFormat | undefined,
 ): Promise<PrismaTransaction> {
   let open: Promise<OpenTransaction> | undefined;
   const begun = (): Promise<OpenTransaction> => (open ??= connection.begin());
