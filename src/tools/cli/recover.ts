@@ -6,7 +6,10 @@ import type {
   ClusterRecoveryReport,
 } from '../../node/recovery/force-new-cluster.ts';
 import type { LostEntries } from '../../node/recovery/salvage.ts';
-import { openFolderForRecovery } from '../../runtime/servers/open-for-recovery.ts';
+import {
+  compareWithBackup,
+  openFolderForRecovery,
+} from '../../runtime/servers/open-for-recovery.ts';
 import type { Definition, Invocation } from './command.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
@@ -42,7 +45,8 @@ Log indexes, event ids, fencing tokens and cache versions continue far above the
 From a corrupt data directory, the command recovers the latest intact checkpoint and the intact log entries after it,
 and reports which log indexes are lost. The corrupt files are kept in a subdirectory of the data directory.
 
-Use --before INDEX if the log contains an entry that no node can apply. That entry and all later ones are discarded.`,
+Use --before INDEX if the log contains an entry that no node can apply. That entry and all later ones are discarded.
+Without --before, the command refuses a data directory whose log ends before the configured backup does.`,
   examples: [
     'quorlite cluster recover --id 2 --nodes 1=http://10.0.0.1:4001,2=http://10.0.0.2:4001,3=http://10.0.0.3:4001',
     'quorlite cluster recover --config quorlite.toml --yes',
@@ -56,8 +60,12 @@ async function recover({ flags, env, output }: Invocation): Promise<void> {
   const survivor = await openFolderForRecovery(resolved, before);
   try {
     if (!output.json) printReport(survivor.report, resolved.dataDir, output);
-    if (flags.on('yes')) await restart(survivor, resolved, output);
-    else reportUnchanged(survivor.report, output);
+    const checksBackup = resolved.backup !== null && before === null;
+    const warnings = checksBackup ? await compareWithBackup(resolved.backup, survivor.report) : [];
+    if (!output.json) for (const warning of warnings) output.note(`warning: ${warning}`, 'warn');
+    const report = { ...survivor.report, warnings: [...survivor.report.warnings, ...warnings] };
+    if (flags.on('yes')) await restart({ ...survivor, report }, resolved, output);
+    else reportUnchanged(report, output);
   } finally {
     await survivor.close();
   }

@@ -1,6 +1,14 @@
 /** The spool and the gap records on a real disk, and through the command line. */
 
-import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, type TestContext, test, vi } from 'vitest';
@@ -10,7 +18,7 @@ import { openServerStore } from '../../../src/runtime/servers/backup-store.ts';
 import { CREATE, INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
 import { runHere } from '../../support/cli.ts';
 import { eventually } from '../../support/process-cluster.ts';
-import { insert, Site } from '../../support/restores.ts';
+import { insert, numbers, Site } from '../../support/restores.ts';
 
 const QUIET = { listen: '127.0.0.1:0', log: 'silent' } as const;
 
@@ -112,7 +120,10 @@ test.for(['spool', 'log'])('cluster recover reports what waits in the %s', async
   const command = ['cluster', 'recover', '--data-dir', site.path('old'), '--yes', '--json'];
   const { warnings, keptIndex } = JSON.parse((await runHere([...command, ...flags])).stdout);
   const from = place === 'spool' ? `from index ${uploaded}` : 'up';
-  expect(warnings).toEqual([expect.stringContaining(`${from} to index ${keptIndex}`)]);
+  expect(warnings).toEqual([
+    expect.stringContaining(`${from} to index ${keptIndex}`),
+    ...(place === 'log' ? [expect.stringContaining('the backup may have later writes')] : []),
+  ]);
 
   link(site.backups, volume);
   const problem = expect.stringContaining(`indexes ${uploaded + 1} to ${keptIndex} `);
@@ -123,6 +134,28 @@ test.for(['spool', 'log'])('cluster recover reports what waits in the %s', async
     expect(backup).toMatchObject({ problem: '', gaps: [{ name, problem }] });
     await recovered.shutdown();
   }
+});
+
+test('cluster recover refuses a directory that is behind its backup, unless --before discards the rest', async () => {
+  const site = new Site();
+  const early = await site.begin();
+  await insert(early.client, 1);
+  await early.shutdown();
+  cpSync(site.path('old'), site.path('behind'), { recursive: true });
+  const later = await site.start('old', {});
+  await insert(later.client, 2);
+  await later.shutdown();
+  const command = ['cluster', 'recover', '--backup', `to=${site.backups}`, '--yes'];
+  const recover = (name: string, ...flags: string[]) =>
+    runHere([...command, '--data-dir', site.path(name), ...flags]);
+
+  const { code, stderr } = await recover('behind');
+  expect(code).not.toBe(0);
+  expect(stderr).toMatch(/nothing was changed.*quorlite restore/s);
+  expect(await recover('old')).toMatchObject({ code: 0 });
+  const before = /--before (\d+)/.exec(stderr)![1]!;
+  expect(await recover('behind', '--before', before)).toMatchObject({ code: 0 });
+  expect(await numbers((await site.start('behind')).client)).toEqual([1]);
 });
 
 test('cluster recover leaves no gap if everything was uploaded', async () => {
