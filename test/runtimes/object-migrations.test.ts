@@ -30,11 +30,14 @@ const REFUSED = [
   `migrations() { return ${LIST} }`,
 ];
 const MISTAKEN = "migrations = ['CREATE TABLE t (v)']";
-const MEMBERS = [...ACCEPTED, ...REFUSED, MISTAKEN];
+const OF_OBSERVERS = [`migrations = ${LIST} /* observer */`, 'sharing = { version: 1 }'];
+const MEMBERS = [...ACCEPTED, ...REFUSED, MISTAKEN, ...OF_OBSERVERS];
+const baseOf = (member: string): string =>
+  OF_OBSERVERS.includes(member) ? 'QuorliteObserver' : 'Base';
 
 /** The object `N` gets the class with the member `N`. */
-const ENTRY = `import { connect, createWorker, QuorliteNode as Base } from 'quorlite/worker';
-  const classes = [${MEMBERS.map((member) => `class extends Base { ${member} }`)}];
+const ENTRY = `import { connect, createWorker, QuorliteNode as Base, QuorliteObserver } from 'quorlite/worker';
+  const classes = [${MEMBERS.map((member) => `class extends ${baseOf(member)} { ${member} }`)}];
   export class QuorliteNode {
     constructor(ctx, env) { this.node = new (classes[ctx.id.name] ?? Base)(ctx, env); }
     fetch(request) { return this.node.fetch(request); }
@@ -78,6 +81,13 @@ describe.skipIf(MISSING_WORKERD)(`workerd ${MISSING_WORKERD}`, () => {
     expect(await query(member)).toEqual({
       code: 'CONFIG_INVALID',
       message: expect.stringContaining('the migrations of this Durable Object class are invalid'),
+    });
+  });
+
+  test.each(OF_OBSERVERS)('an observer refuses %s', async (member) => {
+    expect(await query(member)).toEqual({
+      code: 'CONFIG_INVALID',
+      message: expect.stringContaining(`an observer cannot apply ${member.split(' ')[0]}`),
     });
   });
 

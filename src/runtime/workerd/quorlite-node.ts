@@ -84,7 +84,8 @@ export class QuorliteNode {
    * the default export of drizzle-kit's `migrations.js`.
    * Each database applies the pending ones when it starts, before it serves a request. If one fails, the
    * error is logged, the database keeps its previous schema, and the next start tries again. With a value in another
-   * format, every request fails with `CONFIG_INVALID`. Cluster nodes and observers ignore this property. Default: none.
+   * format, every request fails with `CONFIG_INVALID`. Cluster nodes do not use this property, and observers refuse it.
+   * Default: none.
    *
    * @example
    * class Tenant extends QuorliteNode {
@@ -98,7 +99,7 @@ export class QuorliteNode {
   /**
    * The sharing definition of named standalone databases, from `defineSharing`. Each database stores it like `db.share`
    * when it starts, after its `migrations`. If that fails, the error is logged, and actions and pulls fail with
-   * `NOT_READY` until it is stored. Cluster nodes and observers ignore this property. Default: none.
+   * `NOT_READY` until it is stored. Cluster nodes do not use this property, and observers refuse it. Default: none.
    */
   declare protected readonly sharing: SharingDefinition | undefined;
   readonly #hibernation = new Hibernation();

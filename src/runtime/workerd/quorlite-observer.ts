@@ -1,5 +1,6 @@
 import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { observerSettings } from '../node-settings.ts';
 import { resolveObserverConfig } from './config.ts';
 import { openObject } from './object-node.ts';
@@ -20,6 +21,8 @@ const FRESH_MS = 1000;
 export class QuorliteObserver extends QuorliteNode {
   /** Opens this object's node as an observer. */
   protected override openNode(id: number): ObjectNode {
+    if (!Array.isArray(this.migrations) || this.migrations.length > 0) refuse('migrations');
+    if (this.sharing !== undefined) refuse('sharing');
     const resolved = resolveObserverConfig(this.configure(id));
     const parts = openObject(resolved, this.ctx.storage, true);
     const observer = openObserver({
@@ -42,4 +45,15 @@ export class QuorliteObserver extends QuorliteNode {
       entriesToReplay: () => 0,
     });
   }
+}
+
+function refuse(property: string): never {
+  throw new QuorliteError(
+    'CONFIG_INVALID',
+    `an observer cannot apply ${property}, so it did not start`,
+    {
+      hint: `remove the property ${property} from this class, and apply it to the database that the observer follows`,
+      outcome: 'not-applied',
+    },
+  );
 }
