@@ -14,6 +14,7 @@ import {
 } from '../../../ui/console/logic/cells.ts';
 import { conditionOf, filterFor, filtersIn, queryOf } from '../../../ui/console/logic/filters.ts';
 import { formatJson, jsonTree } from '../../../ui/console/logic/json-tree.ts';
+import { conflictingColumns, stepsOf } from '../../../ui/console/logic/row-changes.ts';
 import { withLiterals, withParameters } from '../../../ui/console/logic/statement.ts';
 import { cellText, fullText } from '../../../ui/kit/values.ts';
 import type { SqlValue } from '../../../wasm/engine.ts';
@@ -65,7 +66,26 @@ test('stored values keep their type and content', () => {
     kind: 'text',
     text: 'é'.repeat(100),
     longBytes: 600,
+    start: 'C3A9'.repeat(100),
   });
+});
+
+test.each([
+  ['an unchanged value', 'v', false],
+  ['another start', "'b' || substr(v, 2)", true],
+  ['another length', "v || 'b'", true],
+  ['another type', 'CAST(v AS BLOB)', true],
+])('an edit of a value that was not loaded meets %s', (_, changed, isConflict) => {
+  // Its start ends within a character.
+  const long = "'a' || printf('%.300c', 'é')";
+  const now = `(SELECT ${changed} FROM (SELECT ${long} AS v))`;
+  const rowOf = (sql: string) => ({ key: [1], cells: new Map([['v', selected(sql, [], 599)]]) });
+  const table = { name: 't', key: ['id'], columns: [{ name: 'v', key: 0, generated: false }] };
+  const change = { id: '', seen: rowOf(long), edits: new Map([['v', NULL]]), isDeleted: false };
+  const check = withLiterals(stepsOf(table, [change])[0]!.statement);
+  const found = command(writer, () => all(writer, `WITH t (id, v) AS (SELECT 1, ${now}) ${check}`));
+  expect(found).toEqual(isConflict ? [] : [[1]]);
+  expect(conflictingColumns(table, change, rowOf(now))).toEqual(isConflict ? ['v'] : []);
 });
 
 test.each<[string, Cell['kind'], string, Cell['kind']]>([

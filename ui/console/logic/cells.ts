@@ -21,6 +21,8 @@ export interface Cell {
   readonly raw?: JsonValue;
   /** The length of a stored value that was too long to fetch. `text` is then its start. */
   readonly longBytes?: number;
+  /** The bytes of that start, as SQLite's `hex` returns them. It may end within a character. */
+  readonly start?: string;
 }
 
 export const NULL: Cell = { kind: 'null', text: '' };
@@ -46,8 +48,13 @@ export function preferredKind(declared: string): ValueKind | null {
 export function cellExpression(column: string, maxBytes: number = MAX_CELL_BYTES): string {
   const type = `typeof(${column})`;
   const length = `octet_length(${column})`;
-  const start = `hex(substr(CAST(${column} AS BLOB), 1, ${CELL_CHARS}))`;
+  const start = startExpression(column);
   return `iif(${length} > ${maxBytes}, printf('%s %s %d', ${type}, ${start}, ${length}), CASE ${type} WHEN 'text' THEN CAST(${column} AS BLOB) WHEN 'blob' THEN 'blob ' || hex(${column}) WHEN 'integer' THEN 'integer ' || ${column} ELSE ${column} END)`;
+}
+
+/** Selects the `start` of a long value. */
+export function startExpression(column: string): string {
+  return `hex(substr(CAST(${column} AS BLOB), 1, ${CELL_CHARS}))`;
 }
 
 /** Decodes the result of `cellExpression`. */
@@ -56,7 +63,8 @@ export function storedCell(value: JsonValue): Cell {
   if (typeof value === 'string') {
     const [kind, content = '', length] = value.split(' ') as [ValueKind, string?, string?];
     const text = kind === 'text' ? decoded(bytesOf(content)) : content.toLowerCase();
-    return length === undefined ? { kind, text } : { kind, text, longBytes: Number(length) };
+    if (length === undefined) return { kind, text };
+    return { kind, text, longBytes: Number(length), start: content };
   }
   if (typeof value === 'number' || !('$blob' in value)) {
     return { kind: 'real', text: fullText(value).replace(/^-?\d+$/, '$&.0') };

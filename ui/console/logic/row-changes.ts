@@ -2,7 +2,14 @@
  * Pending changes to the rows of a table, and the transaction that saves them with optimistic
  * concurrency control.
  */
-import { type Cell, isSameCell, parameterOf, plainCell, previewOf } from './cells.ts';
+import {
+  type Cell,
+  isSameCell,
+  parameterOf,
+  plainCell,
+  previewOf,
+  startExpression,
+} from './cells.ts';
 import { type Position, quote } from './keyset.ts';
 import { joined, type Statement } from './statement.ts';
 
@@ -128,7 +135,10 @@ function isUnchanged(table: EditedTable, change: RowChange): Statement {
   const pairs = comparedColumns(table, change).map((column) => {
     const name = quote(column);
     const cell = change.seen!.cells.get(column)!;
-    if (cell.longBytes) return [`octet_length(${name})`, cell.longBytes] as const;
+    if (cell.longBytes) {
+      const summary = `printf('%s %s %d', typeof(${name}), ${startExpression(name)}, octet_length(${name}))`;
+      return [summary, `${cell.kind} ${cell.start} ${cell.longBytes}`] as const;
+    }
     if (cell.raw) return [`CAST(${name} AS BLOB)`, cell.raw] as const;
     return [cell.kind === 'text' ? `${name} COLLATE BINARY` : name, parameterOf(cell)] as const;
   });
