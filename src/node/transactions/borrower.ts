@@ -40,7 +40,8 @@ type Fields = Pick<Step, 'action' | 'id'> & Partial<Step>;
 
 /** A loan from its request to its return. */
 interface Borrowing {
-  readonly id: string;
+  /** That of its newest request. */
+  id: string;
   /** The callbacks of the transaction that is next. */
   granted: () => void;
   failed: (error: QuorliteError) => void;
@@ -90,7 +91,7 @@ export class Borrower {
       return;
     }
     const borrowing: Borrowing = {
-      id: this.#prefix + this.#count++,
+      id: '',
       granted,
       failed,
       pending: null,
@@ -104,10 +105,12 @@ export class Borrower {
   }
 
   #request(database: DatabaseId, borrowing: Borrowing): void {
+    borrowing.id = this.#prefix + this.#count++;
     const step: Fields = { action: 'borrow', id: borrowing.id, number: 1 };
     this.#ask(database, borrowing, step, ({ ticket, results }) => {
       if ('code' in results) {
-        borrowing.failed(results);
+        // The leader has revoked a loan whose grant was lost. `check` asks again.
+        if (results.code !== 'TRANSACTION_ENDED') borrowing.failed(results);
         return;
       }
       const { applyWaiters } = this.#host.replica;
@@ -129,7 +132,7 @@ export class Borrower {
     const { pending, id } = borrowing;
     if (pending) this.#host.replica.proposals.abandon(pending, () => transactionEnded('withdrawn'));
     const { requestMs } = this.#host.timeouts;
-    this.#send(database, { action: 'rollback', id }, requestMs, () => {});
+    if (id !== '') this.#send(database, { action: 'rollback', id }, requestMs, () => {});
   }
 
   /** Called periodically. `isWorking` means that a long statement runs under the database's loan. */

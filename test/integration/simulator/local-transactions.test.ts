@@ -259,6 +259,16 @@ describe('after a failure', () => {
     },
   );
 
+  test('a node borrows again if the grant is lost until the leader revokes it', async () => {
+    await open();
+    const { network } = cluster.world;
+    network.cut(processOf(leader).name, processOf(near).name);
+    const added = add(db);
+    await sleep(2500);
+    network.healAll();
+    expect(await added).toBe(1);
+  });
+
   test('a transaction outlives a killed leader, with its times', async () => {
     await open();
     const tx = await db.begin({ mode: 'immediate' });
