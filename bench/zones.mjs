@@ -2,7 +2,7 @@
  * Runs one ORM application in each of three zones. Each copy embeds a Quorlite node, or uses a PostgreSQL primary in
  * zone 1 with standbys in the other zones. Both systems have their default options, and sync each write on a majority.
  * Prints the throughput of alternating rounds, without and with read leases, and exits with 1 if a goal is missed.
- * Takes about five minutes, and needs PostgreSQL's server programs.
+ * Takes about seven minutes, and needs PostgreSQL's server programs.
  *
  *     npm run build && node bench/zones.mjs [checkout] [page] [insert] [mix] [OPTION…]
  *
@@ -13,7 +13,7 @@
  *     --cache-mib N      gives both systems a cache of this size, and ten times as much data
  *     --leases off,on    the passes to run
  *     --callers PATTERN  runs only the matching placements, such as 'each'
- *     --rounds 3  --ms 1000  --warm-ms 10000
+ *     --rounds 3  --ms 1000  --warm-ms 20000
  *     --checkout DIR     takes Quorlite from another built checkout
  *     --profile DIR      writes a CPU profile of each application for each of Quorlite's rows (Node.js only)
  */
@@ -35,7 +35,7 @@ const DEFAULTS = {
   callers: '',
   rounds: '3',
   ms: '1000',
-  'warm-ms': '10000',
+  'warm-ms': '20000',
   checkout: join(import.meta.dirname, '..'),
   profile: '',
 };

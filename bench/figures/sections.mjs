@@ -25,7 +25,7 @@ export const SECTIONS = {
     command: `peers/run.mjs one-call ${ROUNDS} --warm-ms {5000|50}`,
   },
   'postgres-light': { seconds: 30, command: `peers/run.mjs light ${ROUNDS}` },
-  zones: { seconds: 300, command: 'zones.mjs --rounds {3|1} --ms {1000|50} --warm-ms {10000|50}' },
+  zones: { seconds: 400, command: 'zones.mjs --rounds {3|1} --ms {1000|50} --warm-ms {20000|50}' },
   ...Object.fromEntries(
     Object.entries(VARIANTS).map(([name, [, options]]) => [
       name,
