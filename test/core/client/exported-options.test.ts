@@ -67,7 +67,7 @@ const WITH_OPTIONS: { readonly [name: string]: readonly (() => unknown)[] } = {
 
 const WITHOUT_OPTIONS = `
   ConcurrentKysely QuorliteDatabase QuorliteError QuorliteProvider SqliteError
-  defineSharing durableObject enableImport enableLibsql enableRqlite getQuorlite indexedDb memory openTelemetry opfs
+  addToCommit defineSharing durableObject enableImport enableLibsql enableRqlite getQuorlite indexedDb memory openTelemetry opfs
   provideQuorlite quorlitePlugin real ref removeBrowserStorage setQuorlite sql sqljs syncStatus toDate toVector tracingWith
   useQuorlite useSyncStatus withConcurrentTransactions withDecoding`;
 /** The classes pass their configuration to `startNode`, and the bindings share the check of `live-store.ts`. */

@@ -23,6 +23,8 @@ test('a client that still lists a removed node reports a missing majority', asyn
     );
   }
   expect(errors.map(({ code }) => code)).toEqual(errors.map(() => 'NO_QUORUM'));
-  const ofRemoved = await failure(cluster.connect([removed], { followLeader: false }).query('SELECT 1'));
+  const ofRemoved = await failure(
+    cluster.connect([removed], { followLeader: false }).query('SELECT 1'),
+  );
   expect(ofRemoved.message).toContain('removed from the cluster');
 });
