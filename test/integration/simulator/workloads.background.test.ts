@@ -28,6 +28,8 @@ const CALM = {
   backups: false,
   limits: {},
   threads: 'all',
+  // Only remote clients can be made faulty.
+  embedded: 0,
 } as const;
 /** Virtual durations of the load. CI stops at the first that reaches what a test is about. */
 const DURATIONS_MS = ciOrCampaign([1000, 3000, 8000], [8000]);
