@@ -66,8 +66,11 @@ export class VirtualObserver {
 
   /** Runs until it has applied as much as the cluster, and compares the databases. */
   converge(maxMs = 20_000): { readonly index: number; readonly hash: string } {
-    const state = this.#cluster.converge(maxMs);
+    let state = this.#cluster.converge(maxMs);
     const same = (): boolean => {
+      // A new cluster still raises its feature level.
+      if (this.service.databaseHash().index > state.index)
+        state = this.#cluster.alive[0]!.service.databaseHash();
       const own = this.service.databaseHash();
       return own.index === state.index && own.hash === state.hash;
     };

@@ -19,6 +19,8 @@ test.each([1, 2, 5])(
       process.restart();
       cluster.converge();
     }
+    // The other follower must have seen the latest start.
+    cluster.world.run(1000);
     cluster.world.network.isolate(behind!.process.name);
     cluster.execute(leader.id, 'INSERT INTO t (id) VALUES (1)');
 

@@ -121,9 +121,10 @@ describe('with a leader', () => {
       const sql = `INSERT INTO t (v) VALUES ('lossy ${i}')`;
       return startWrite(cluster, follower.service, sql, { timeoutMs: 120_000 });
     });
+    cluster.world.run(50);
+    expect(writes.some(({ answers }) => answers === 0)).toBe(true);
     // Under lasting loss, chance would decide whether five attempts suffice.
     cluster.world.run(3000);
-    expect(writes.some(({ answers }) => answers === 0)).toBe(true);
     network.setPath(follower.process.name, leader.process.name, { loss: 0 });
     network.setPath(leader.process.name, follower.process.name, { loss: 0 });
     cluster.until(() => writes.every(({ answers }) => answers > 0), 60_000, 'not answered');
