@@ -128,6 +128,8 @@ function create(context: WorkloadContext): WorkloadRun {
       if (hasSequence && random.chance(0.3))
         call.drawn = await tx.queryValue(`INSERT INTO journal_ids (id) VALUES (${id}) RETURNING n`);
       if (slow) await tx.query(LONG);
+      // A counter could fail the commit, so the next holder must wait for it. An upgrade begins below the level for that.
+      if (!restarts && random.chance(0.2)) await tx.addToCommit({ counter: 'loans', add: 1 });
       await think(actor);
       if (random.chance(0.3)) await tx.execute(append(-id));
     }
