@@ -25,13 +25,13 @@ export const SECTIONS = {
     command: `peers/run.mjs one-call ${ROUNDS} --warm-ms {5000|50}`,
   },
   'postgres-light': { seconds: 30, command: `peers/run.mjs light ${ROUNDS}` },
-  zones: { seconds: 400, command: 'zones.mjs --rounds {3|1} --ms {1000|50} --warm-ms {20000|50}' },
+  zones: { seconds: 330, command: 'zones.mjs --rounds {3|1} --ms {700|50} --warm-ms {20000|50}' },
   ...Object.fromEntries(
     Object.entries(VARIANTS).map(([name, [, options]]) => [
       name,
       {
-        seconds: 80,
-        command: `zones.mjs checkout mix ${options} --callers each ${ROUNDS} --warm-ms {6000|50}`,
+        seconds: 60,
+        command: `zones.mjs checkout mix ${options} --callers each ${ROUNDS} --warm-ms {5000|50}`,
       },
     ]),
   ),
