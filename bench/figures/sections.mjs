@@ -31,7 +31,7 @@ export const SECTIONS = {
       name,
       {
         seconds: 60,
-        command: `zones.mjs checkout mix ${options} --callers each ${ROUNDS} --warm-ms {5000|50}`,
+        command: `zones.mjs checkout mix ${options} --callers each --rounds {3|1} --ms {300|50} --warm-ms {4000|50}`,
       },
     ]),
   ),

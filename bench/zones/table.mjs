@@ -31,7 +31,6 @@ const GOALS_WITH_LEASES = {
 export const VARIANTS = {
   'zones-kysely': ['Kysely', '--orm kysely'],
   'zones-prisma': ['Prisma', '--orm prisma'],
-  'zones-node24': ['Node.js 24', '--runtime node24'],
   'zones-bun': ['Bun', '--runtime bun'],
   'zones-deno': ['Deno', '--runtime deno'],
   'zones-five': ['Five zones', '--nodes 5'],
