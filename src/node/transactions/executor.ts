@@ -32,7 +32,7 @@ export type Confirmed = (error: QuorliteError | null) => void;
 /** What a gate for `LocalTransactions` needs. */
 export interface Local {
   readonly borrower: Borrower;
-  /** Whether transactions should begin on the leader for now. */
+  /** Whether this node lags, so that transactions must begin on the leader. */
   isBehind(): boolean;
   /** Calls `done` when this node knows of every revocation so far. The leader applies them first. */
   confirmTokens(done: Confirmed): void;
