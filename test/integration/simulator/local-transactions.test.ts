@@ -5,7 +5,11 @@ import type { InteractiveTransaction } from '../../../src/client/interactive/con
 import type { Node } from '../../../src/node/node.ts';
 import { others } from '../../support/cluster-setup.ts';
 import { expectCode } from '../../support/conformance/client-support.ts';
-import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
+import {
+  keepDriving,
+  ServedCluster,
+  type ServedClusterOptions,
+} from '../../support/virtual-clients.ts';
 
 const INSERT = 'INSERT INTO t (v) VALUES (?)';
 const INSERT_TIME = "INSERT INTO t (v) VALUES (unixepoch('subsec')) RETURNING v";
@@ -21,8 +25,9 @@ let near: number;
 let far: number;
 let db: Client;
 
-async function open(): Promise<void> {
-  cluster = new ServedCluster(1, { world: { path: { latencyMs: [ONE_WAY_MS, ONE_WAY_MS] } } });
+async function open(options: ServedClusterOptions = {}): Promise<void> {
+  const path = { latencyMs: [ONE_WAY_MS, ONE_WAY_MS] } as const;
+  cluster = new ServedCluster(1, { ...options, world: { path } });
   leader = cluster.elect().id;
   [near, far] = others(cluster, leader) as [number, number];
   stop = keepDriving(cluster.world);
@@ -76,6 +81,27 @@ describe('on a follower', () => {
       expect(await db.queryValue('SELECT n FROM total')).toBe(mode === 'readonly' ? 0 : 6);
     },
   );
+
+  test('the leader runs the transaction while a member is below feature level 8', async () => {
+    await open({ featureLevel: { 3: 7 } });
+    const tx = await db.begin({ mode: 'immediate' });
+    expect(await timed(() => tx.query(ADD))).toBeGreaterThanOrEqual(ROUND_TRIP_MS);
+    await tx.commit();
+  });
+
+  test("a token's transaction does not wait for all transactions of a loan", async () => {
+    await open({ token: 'the secret of the administrator' });
+    const { token } = await db.tokens.create('writer', { rights: ['read', 'write'] });
+    const all = Array.from({ length: 8 }, async () => {
+      const tx = await db.begin();
+      await tx.query(ADD);
+      await sleep(300);
+      await tx.commit();
+    });
+    await sleep(100);
+    expect(await add(cluster.connect([leader], { token }))).toBeLessThanOrEqual(3);
+    await Promise.all(all);
+  });
 
   test('waiting transactions share a loan', async () => {
     await open();
