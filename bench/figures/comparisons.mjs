@@ -273,11 +273,11 @@ export function headlines(from) {
   const leased = [1, 2, 3].map(
     (id) => from('leases').get(`regions: node ${id} with leases: read / stale read`).p50,
   );
-  const checkout = (callers) => speed(from('zones').get(`checkout, ${callers} in each zone`).ratio);
+  const checkout = (callers) => ratio(from('zones').get(`checkout, ${callers} in each zone`).ratio);
   const faults = from('availability');
   const page = from('browser').get('gzip');
-  return `- With an embedded node and 16 callers in each of three zones, a Drizzle transaction is ${checkout(16)} than on
-  PostgreSQL. With 2 callers in each, it is ${checkout(2)}.
+  return `- With an embedded node and 16 callers in each of three zones, a Drizzle transaction has ${checkout(16)} times the throughput of
+  PostgreSQL. With 2 callers in each, it has ${checkout(2)} times.
 - With 64 remote clients, Quorlite is ${postgres('INSERT 64')} than PostgreSQL with a synchronous standby at INSERTs. It is
   ${postgres('point read, linearizable 64')} at point reads, and ${postgres('transaction 64')} at simple transactions.
 - Quorlite is slower than PostgreSQL in ${losses} of our ${defaults.length} cases. With one client, its point reads are ${postgres('point read, linearizable 1')}.

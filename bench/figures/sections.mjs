@@ -30,8 +30,8 @@ export const SECTIONS = {
     Object.entries(VARIANTS).map(([name, [, options]]) => [
       name,
       {
-        seconds: 60,
-        command: `zones.mjs checkout mix ${options} --callers each --rounds {3|1} --ms {300|50} --warm-ms {4000|50}`,
+        seconds: 200,
+        command: `zones.mjs checkout mix ${options} --callers each --rounds {3|1} --ms {${name === 'zones-far' ? 3000 : 700}|50} --warm-ms {20000|50}`,
       },
     ]),
   ),
