@@ -52,10 +52,15 @@ export const COLUMNS_MAX = 2000;
 
 /**
  * `SQLITE_LIMIT_COMPOUND_SELECT`: terms of UNION, EXCEPT and INTERSECT. Rows of VALUES do not
- * count. SQLite's own 500 would exceed `STACK_BYTES_MAX`, and `count(*)` over a UNION ALL becomes a
- * sum with one level per term, within `EXPRESSION_DEPTH_MAX`.
+ * count. SQLite's own 500 terms of UNION ALL would exceed `STACK_BYTES_MAX`.
  */
-export const COMPOUND_TERMS_MAX = 250;
+export const COMPOUND_TERMS_MAX = 400;
+
+/** Frozen: the same two limits for writes at feature levels 3 to 7. */
+export const LIMITS_BELOW_LEVEL_8: Pick<EngineLimits, 'columns' | 'compoundTerms'> = {
+  columns: 2000,
+  compoundTerms: 250,
+};
 
 /** Frozen: the same two limits for writes below feature level 3. */
 export const LIMITS_BELOW_LEVEL_3: Pick<EngineLimits, 'columns' | 'compoundTerms'> = {
@@ -135,7 +140,10 @@ export const INSTANCE_PAGES_MAX = 32_768;
  * docs/decisions/0008-limits-of-compiling.md.
  */
 
-/** `SQLITE_LIMIT_EXPR_DEPTH`. SQLite's own 1000 overflows: nested BETWEEN near 640, near 300 in half the stack. */
+/**
+ * `SQLITE_LIMIT_EXPR_DEPTH`. With SQLite's own 1000, nested BETWEEN overflows the runtime's stack. Longer chains of AND
+ * and OR are grouped (`sqlite/long-chains.ts`).
+ */
 export const EXPRESSION_DEPTH_MAX = 256;
 
 /** `SQLITE_LIMIT_VDBE_OP`: instructions of one compiled program. */
@@ -160,7 +168,10 @@ export const GENERATED_DEPTH_MAX = 16;
 export const GENERATED_EXPANSION_MAX = 100_000;
 
 /** Distinct triggers and cascading deletes that one statement may fire. */
-export const TRIGGERS_MAX = 64;
+export const TRIGGERS_MAX = 2000;
+
+/** Frozen: the same for writes below feature level 8, where a DELETE also counts itself. */
+export const TRIGGERS_BELOW_LEVEL_8 = 64;
 
 /**
  * Depth of SQLite's own stack beyond which triggers, views, foreign key actions and subqueries may

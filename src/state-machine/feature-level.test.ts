@@ -10,7 +10,7 @@ import { EntryKind, makeEntry } from '../wire/entry.ts';
 import { encodeLevelChange, FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { StateMachine } from './contract.ts';
-import { SETTINGS } from './settings/settings.ts';
+import { RAISED_PATTERN_BYTES, SETTINGS } from './settings/settings.ts';
 
 const [, NEWEST] = FEATURE_LEVELS;
 
@@ -50,8 +50,9 @@ describe('the feature level', () => {
     raise(old, NEWEST);
     raise(young, NEWEST, true);
     for (const [name, spec] of Object.entries(SETTINGS)) {
-      expect(old.settings()[name]).toBe(spec.default);
-      expect(young.settings()[name]).toBe(spec.atBootstrap ?? spec.default);
+      const upgraded = name === 'patternBytes' ? RAISED_PATTERN_BYTES : spec.default;
+      expect(old.settings()[name]).toBe(upgraded);
+      expect(young.settings()[name]).toBe(spec.atBootstrap ?? upgraded);
     }
     old.close();
     young.close();

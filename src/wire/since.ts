@@ -197,5 +197,7 @@ export const wrongIndexes = 8;
 export const wordingFreeState = 8;
 /** `UPDATE … FROM … LIMIT` fails if its FROM or WHERE clause calls a random function. */
 export const limitedJoins = 8;
+/** More cascades, triggers and compound terms, longer patterns, and long chains of AND and OR (`long-chains.ts`). */
+export const largeStatements = 8;
 /** With up to three voters, a follower's request confirms the leader for a read, and the leader announces its syncs. */
 export const followerQuorums = 8;

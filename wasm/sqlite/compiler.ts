@@ -3,6 +3,7 @@
  * the tables that they use.
  */
 import { quotedText } from '../../src/sql/names.ts';
+import { endOfStatement } from '../../src/sql/statements.ts';
 import { parseVectorIndex } from '../../src/sql/vector-index-syntax.ts';
 import * as Since from '../../src/wire/since.ts';
 import { SqlError, type SqlValue } from '../engine.ts';
@@ -31,12 +32,29 @@ import { SqlFailure } from './extension.ts';
 import { checkGeneratedColumns } from './generated-columns.ts';
 import type { Instance } from './instance.ts';
 import type { Authorized } from './linked-instance.ts';
+import { type GroupedSql, type Grouping, groupChains } from './long-chains.ts';
 import { Script } from './script.ts';
-import { definesColumns, headOf, nextGenerated } from './sql-text.ts';
+import { definesColumns, definesViewOrTrigger, headOf, nextGenerated } from './sql-text.ts';
 import { CompiledStatement, type Rewritten, type StatementOwner } from './statement.ts';
 import { type StatementTables, TableCollector } from './tables.ts';
 
 const PREPARE_PERSISTENT = 1;
+
+const TOO_LARGE = `Expression tree is too large (maximum depth ${EXPRESSION_DEPTH_MAX})`;
+/** The planner splits groups of AND, and may join their terms into one chain again. The second attempt prevents that. */
+const GROUPINGS: readonly Grouping[] = [{ above: 12 }, { above: 12, isOpaque: true }];
+/** SQLite adds up the depths of nested subqueries only when a view or trigger is used, which is too late to group it. */
+const STORED_GROUPING: Grouping = { above: 100 };
+
+/** The result of `sqlite3_prepare_v3`. `next` is the offset of its tail. */
+interface Prepared {
+  readonly rc: number;
+  readonly pointer: Pointer;
+  readonly next: number;
+  readonly grouped?: GroupedSql;
+  /** See `StatementText.isTooDeep`. */
+  readonly isTooDeep?: boolean;
+}
 
 /** The first statement of a script (null if there is none), and the offset after it. */
 export interface Compiled {
@@ -159,7 +177,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     const collector = new TableCollector(true);
     collector.columns = [];
     try {
-      const rc = this.#withCollector(collector, () => this.#compileOnly(script.seek(0)));
+      const rc = this.#withCollector(collector, () => this.#compileOnly(script));
       if (rc !== SQLITE.OK) return null;
       return collector.columns.filter(
         ([table, column]) => table === 'vector_top_k' && column === 'distance',
@@ -288,14 +306,12 @@ export abstract class Compiler implements Authorized, StatementOwner {
     const { sql } = script;
     this.altered = null;
     let at = from;
-    let rc: number = SQLITE.OK;
+    let prepared!: Prepared;
     for (;;) {
-      const start = script.seek(at);
       const compileBytes = instance.peakOf(() => {
-        rc = this.#prepare(start, persistent || trusted, trusted);
+        prepared = this.#prepareAt(script, at, persistent || trusted, trusted);
       });
-      const pointer = instance.i32[instance.scratch >> 2]!;
-      const next = script.unitsAt(instance.i32[(instance.scratch >> 2) + 1]!);
+      const { rc, pointer, next, grouped, isTooDeep } = prepared;
       if (rc !== SQLITE.OK) {
         const error = readError(instance, this.db, rc, {
           refusal: this.refusal,
@@ -303,12 +319,13 @@ export abstract class Compiler implements Authorized, StatementOwner {
           sql,
           from: at,
           compiling: true,
+          grouped,
         });
         if (!instance.dead) instance.setWord(WORD.interrupted, 0);
         throw error;
       }
       if (pointer !== 0) {
-        const text = { sql, from: at, end: next, rewritten: script.rewritten };
+        const text = { sql, from: at, end: next, rewritten: script.rewritten, isTooDeep };
         return {
           statement: new CompiledStatement(this, pointer, text, rights, compileBytes),
           next,
@@ -319,11 +336,49 @@ export abstract class Compiler implements Authorized, StatementOwner {
     }
   }
 
-  /**
-   * Calls `sqlite3_prepare_v3`, which leaves the statement and tail in the scratch space. User SQL
-   * has limits on planner steps and memory. Internal SQL has none.
-   */
-  #prepare(sql: Pointer, persistent: boolean, unlimited: boolean): number {
+  /** Compiles the statement at `at`, and again with grouped chains of AND and OR if it is too deep as written. */
+  #prepareAt(script: Script, at: number, persistent: boolean, unlimited: boolean): Prepared {
+    const { instance, collector } = this;
+    const columnCount = collector?.columns?.length;
+    let prepared = this.#prepare(script, at, persistent, unlimited);
+    if (this.featureLevel < Since.largeStatements) return prepared;
+    const isTooDeep = this.#exceedsDepth(prepared);
+    const mayDefine = prepared.pointer !== 0 && this.rights.schema && !unlimited;
+    if (!isTooDeep && !(mayDefine && definesViewOrTrigger(script.sql, at))) return prepared;
+    const sql = script.sql.slice(at, endOfStatement(script.sql, at));
+    for (const grouping of isTooDeep ? GROUPINGS : [STORED_GROUPING]) {
+      const grouped = groupChains(sql, grouping);
+      if (grouped === null) break;
+      instance.x.sqlite3_finalize(prepared.pointer);
+      collector?.columns?.splice(columnCount!);
+      const copy = new Script(instance, grouped.sql);
+      try {
+        const again = this.#prepare(copy, 0, persistent, unlimited);
+        prepared = { ...again, next: at + grouped.originalOffset(again.next), grouped, isTooDeep };
+      } finally {
+        copy.free();
+      }
+      if (!this.#exceedsDepth(prepared)) break;
+    }
+    if (prepared.rc === SQLITE.OK) script.seek(prepared.next);
+    return prepared;
+  }
+
+  /** False for the lower limit of generated columns. */
+  #exceedsDepth({ rc }: Prepared): boolean {
+    const { instance } = this;
+    return rc === SQLITE.ERROR && instance.text(instance.x.sqlite3_errmsg(this.db)) === TOO_LARGE;
+  }
+
+  /** User SQL has limits on planner steps and memory. Internal SQL has none. */
+  #prepare(script: Script, from: number, persistent: boolean, unlimited: boolean): Prepared {
+    const rc = this.#callPrepare(script.seek(from), persistent, unlimited);
+    const { i32, scratch } = this.instance;
+    return { rc, pointer: i32[scratch >> 2]!, next: script.unitsAt(i32[(scratch >> 2) + 1]!) };
+  }
+
+  /** Calls `sqlite3_prepare_v3`, which leaves the statement and tail in the scratch space. */
+  #callPrepare(sql: Pointer, persistent: boolean, unlimited: boolean): number {
     const { instance, db } = this;
     const { scratch, i32: words } = instance;
     const at = instance.control >> 2;
@@ -390,8 +445,8 @@ export abstract class Compiler implements Authorized, StatementOwner {
     instance.setWord(WORD.heapLimit, NO_HEAP_LIMIT);
     this.rights = rights;
     try {
-      this.#compileOnly(script.seek(0));
-      this.#withCollector(collector, () => this.#compileOnly(script.seek(0)));
+      this.#compileOnly(script);
+      this.#withCollector(collector, () => this.#compileOnly(script));
     } finally {
       instance.setWord(WORD.heapLimit, limit);
       script.free();
@@ -416,9 +471,11 @@ export abstract class Compiler implements Authorized, StatementOwner {
     }
   }
 
-  #compileOnly(sql: Pointer): number {
-    const rc = this.#prepare(sql, false, true);
-    this.instance.x.sqlite3_finalize(this.instance.i32[this.instance.scratch >> 2]!);
+  #compileOnly(script: Script): number {
+    const rewind = script.savePosition();
+    const { rc, pointer } = this.#prepareAt(script, 0, false, true);
+    rewind();
+    this.instance.x.sqlite3_finalize(pointer);
     return rc;
   }
 

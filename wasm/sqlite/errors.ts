@@ -8,6 +8,7 @@ import { pragmaRefusal } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { TOO_DEEP, WORD } from './control.ts';
 import type { Instance } from './instance.ts';
+import type { GroupedSql } from './long-chains.ts';
 import { unitsOfBytes } from './text.ts';
 
 /** After these codes the instance cannot be trusted. */
@@ -34,6 +35,8 @@ export interface ErrorContext {
   readonly from: number;
   /** Whether the statement was being compiled. */
   readonly compiling?: boolean | undefined;
+  /** Set if SQLite compiled this in place of the statement. */
+  readonly grouped?: GroupedSql | undefined;
   /** Whether the statement may fail with `EQUAL_ROWS`. */
   readonly checksCount?: boolean | undefined;
 }
@@ -51,7 +54,7 @@ export function readError(
   const refusal = context.refusal ?? refusalByDepth(instance) ?? refusalBySqlite(code, text);
   const kind = kindOf(instance, code, refusal, context.interrupt);
   const bytes = instance.x.sqlite3_error_offset(db);
-  const offset = bytes < 0 ? -1 : context.from + unitsOfBytes(context.sql, context.from, bytes);
+  const offset = bytes < 0 ? -1 : offsetOf(bytes, context);
   if (kind === 'crash') {
     return instance.crash(new SqlError('crash', code, codeName(code), text, { offset }));
   }
@@ -62,6 +65,11 @@ export function readError(
   const isEqualRows = context.checksCount && text === `bad JSON path: '${EQUAL_ROWS}'`;
   const message = isEqualRows ? EQUAL_ROWS : messageOf(kind, text, context.compiling === true);
   return new SqlError(kind, code, codeName(code), message, { offset });
+}
+
+function offsetOf(bytes: number, { sql, from, grouped }: ErrorContext): number {
+  if (grouped === undefined) return from + unitsOfBytes(sql, from, bytes);
+  return from + grouped.originalOffset(unitsOfBytes(grouped.sql, 0, bytes));
 }
 
 /** Reads and clears the depth refusal of the authorizer's trampoline. */

@@ -41,7 +41,12 @@ export class Inspector {
     return this.#connection.withQuotedStrings(run);
   }
 
-  /** Exactly what SQLite compiled. */
+  /** Whether the statement exceeds the expression depth until its chains are grouped. */
+  isTooDeep(statement: Statement): boolean {
+    return (statement as CompiledStatement).text.isTooDeep === true;
+  }
+
+  /** What SQLite compiled, apart from the parentheses of `long-chains.ts`, which every compilation adds alike. */
   textOf(statement: Statement): string {
     const { sql, from, end } = (statement as CompiledStatement).text;
     return sql.slice(from, end);

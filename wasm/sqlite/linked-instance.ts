@@ -6,7 +6,7 @@ import { must } from '../../src/util/assert.ts';
 import { offsetIn } from '../../src/util/time-zone.ts';
 import * as Since from '../../src/wire/since.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
-import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
+import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_BELOW_LEVEL_8, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import {
   ACTION,
@@ -200,7 +200,7 @@ export class LinkedInstance {
     if (action === ACTION.ALTER_TABLE) connection.altered = [other, name];
     const refusal =
       refuse(connection, action, name, other, schema) ??
-      refusePrograms(connection.programs, action, name, trigger);
+      refusePrograms(connection, action, name, trigger);
     if (refusal === null) return SQLITE.OK;
     if (collector?.lenient && !mayBeRefused(action)) {
       collector.isCertain = false;
@@ -237,7 +237,7 @@ export class LinkedInstance {
  * stack.
  */
 function refusePrograms(
-  programs: Set<number> | null,
+  { programs, featureLevel }: Authorized,
   action: number,
   table: string,
   trigger: Pointer,
@@ -250,6 +250,10 @@ function refusePrograms(
   } else if (action === ACTION.DELETE && !isShadowTable(table)) {
     programs.add(-1 - programs.size);
   }
-  if (programs.size <= TRIGGERS_MAX) return null;
-  return `more than ${TRIGGERS_MAX} triggers and cascading deletes in one statement are not allowed: use fewer triggers, or delete in several statements`;
+  if (programs.size <= TRIGGERS_BELOW_LEVEL_8) return null;
+  if (featureLevel < Since.largeStatements)
+    return `more than ${TRIGGERS_BELOW_LEVEL_8} triggers and cascading deletes in one statement are not allowed: use fewer triggers, or delete in several statements`;
+  // A DELETE has counted itself.
+  if (programs.size <= TRIGGERS_MAX + 1) return null;
+  return `the statement was not applied, because it can fire more than ${TRIGGERS_MAX} triggers and cascading deletes`;
 }

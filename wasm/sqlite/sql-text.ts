@@ -39,6 +39,12 @@ export function definesColumns(sql: string, from: number, allowsTemp: boolean): 
   return words[0] === 'ALTER' || (words[0] === 'CREATE' && words.indexOf('AS', 3) < 0);
 }
 
+export function definesViewOrTrigger(sql: string, from: number): boolean {
+  return /^CREATE (?:TEMP |TEMPORARY )?(?:VIEW|TRIGGER)\b/.test(
+    leadingWords(sql, from, 3).join(' '),
+  );
+}
+
 /** The offset of the first generated column, and their number up to the next semicolon. */
 export interface GeneratedColumns {
   readonly first: number;

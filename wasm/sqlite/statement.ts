@@ -44,6 +44,8 @@ export interface StatementText {
   /** Offset after the statement, including its semicolon. */
   readonly end: number;
   readonly rewritten: Rewritten | null;
+  /** Whether it compiles only with the parentheses of `long-chains.ts`. */
+  readonly isTooDeep?: boolean | undefined;
 }
 
 /** The connection, as its statements use it. */

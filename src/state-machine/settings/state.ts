@@ -8,6 +8,7 @@ import {
   DEFAULT_ENGINE_LIMITS,
   hardStepLimit,
   LIMITS_BELOW_LEVEL_3,
+  LIMITS_BELOW_LEVEL_8,
   memoryMargin,
 } from '../../../wasm/limits.ts';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
@@ -22,6 +23,7 @@ import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../stat
 import {
   type ClusterSettings,
   DEFAULT_SETTINGS,
+  RAISED_PATTERN_BYTES,
   SERVER_VALUE_BYTES,
   SETTINGS,
   type SettingName,
@@ -77,6 +79,9 @@ export class Settings implements StateModule {
       this.next.valueBytes === DEFAULT_SETTINGS.valueBytes
     )
       this.next = { ...this.next, valueBytes: SERVER_VALUE_BYTES };
+    const raisesPatterns = this.level < Since.largeStatements && level >= Since.largeStatements;
+    if (raisesPatterns && this.next.patternBytes === DEFAULT_SETTINGS.patternBytes)
+      this.next = { ...this.next, patternBytes: RAISED_PATTERN_BYTES };
     this.level = level;
     this.#version++;
     this.#digest = '';
@@ -235,12 +240,16 @@ function checkTogether(settings: ClusterSettings): void {
 /** A writer that applies entries needs the limits of their `level`. Everything else follows the newest rules. */
 export function engineLimits(settings: ClusterSettings, level: number = Infinity): EngineLimits {
   const { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes } = settings;
-  const { columns, compoundTerms } =
-    level < Since.largerLimits ? LIMITS_BELOW_LEVEL_3 : DEFAULT_ENGINE_LIMITS;
+  const { columns, compoundTerms } = fixedLimitsAt(level);
   const sizes = { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };
   const [hasExtensions, checksPages] = [level >= Since.extensions, level >= Since.damagedPages];
   const hasSearchInSchema = level >= Since.searchInSchema;
   const tracksCounters = level >= Since.unknownCounters;
   const features = { hasExtensions, checksPages, hasSearchInSchema, tracksCounters };
   return { ...sizes, columns, compoundTerms, ...features };
+}
+
+function fixedLimitsAt(level: number): Pick<EngineLimits, 'columns' | 'compoundTerms'> {
+  if (level < Since.largerLimits) return LIMITS_BELOW_LEVEL_3;
+  return level < Since.largeStatements ? LIMITS_BELOW_LEVEL_8 : DEFAULT_ENGINE_LIMITS;
 }

@@ -15,14 +15,14 @@ afterEach(() => machine.close());
 
 const repeated = (count: number, term: (i: number) => string, by: string): string =>
   Array.from({ length: count }, (_, i) => term(i)).join(by);
-const union = repeated(251, (i) => `SELECT ${i}`, ' UNION ALL ');
-const condition = repeated(260, (i) => `a = ${i}`, ' OR ');
+const union = repeated(401, (i) => `SELECT ${i}`, ' UNION ALL ');
+const condition = repeated(260, (i) => `a * ${i}`, ' + ');
 
 const ways: readonly (readonly [sql: string, hint: RegExp])[] = [
   [`INSERT INTO t (a) ${union}`, /VALUES/],
   [union, /VALUES/],
-  [`SELECT count(*) FROM t WHERE ${condition}`, /\bIN \(/],
-  [`DELETE FROM t WHERE ${condition}`, /\bIN \(/],
+  [`SELECT count(*) FROM t WHERE ${condition}`, /parentheses/],
+  [`DELETE FROM t WHERE ${condition}`, /parentheses/],
   ['DELETE FROM t LIMIT 1 ORDER BY id', /order of clauses/],
   ['SELECT ?99999', /json_each/],
   [`SELECT ${repeated(2001, String, ', ')}`, /2000 columns/],

@@ -6,6 +6,7 @@ import {
   COLUMNS_MAX,
   COMPOUND_TERMS_MAX,
   EXPRESSION_DEPTH_MAX,
+  LIMITS_BELOW_LEVEL_8,
   NAMED_PARAMETERS_MAX,
 } from '../../../wasm/limits.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../../util/error.ts';
@@ -18,12 +19,17 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_ERROR',
     /^too many terms in compound SELECT/,
-    `UNION, EXCEPT and INTERSECT can combine at most ${COMPOUND_TERMS_MAX} SELECTs; write rows as VALUES (…), (…), which has no such limit`,
+    `UNION, EXCEPT and INTERSECT can combine at most ${COMPOUND_TERMS_MAX} SELECTs (${LIMITS_BELOW_LEVEL_8.compoundTerms} in a write below feature level 8); write rows as VALUES (…), (…), which has no such limit`,
   ],
   [
     'SQL_ERROR',
     /^Expression tree is too large/,
-    `the maximum expression depth is ${EXPRESSION_DEPTH_MAX}; use IN (…) to compare with many values, and group long chains of AND, OR or || with parentheses`,
+    `the maximum expression depth is ${EXPRESSION_DEPTH_MAX}; group a long chain of operators with parentheses, as in (a + b) + (c + d), also in the views and triggers that the statement uses; over a long UNION ALL, write count(1) for count(*)`,
+  ],
+  [
+    'SQL_NOT_ALLOWED',
+    /triggers and cascading deletes/,
+    'merge the triggers of each table, or send one batch that begins with PRAGMA foreign_keys = OFF and also deletes the child rows; the keys are checked at its end',
   ],
   [
     'SQL_ERROR',

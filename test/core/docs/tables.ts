@@ -76,12 +76,15 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   ],
   sql: () => [
     ['Limit', 'Maximum'],
-    ['Expression depth', plain(EXPRESSION_DEPTH_MAX)],
+    [
+      'Expression depth, where a chain of AND or OR can have any length',
+      plain(EXPRESSION_DEPTH_MAX),
+    ],
     ['Columns in a table, a result or a GROUP BY clause', plain(COLUMNS_MAX)],
     ['Terms in a compound SELECT (UNION, EXCEPT, INTERSECT)', plain(COMPOUND_TERMS_MAX)],
     ['Named parameters in a statement', plain(NAMED_PARAMETERS_MAX)],
     ['Different names in a statement × total length of its names', plain(NAME_WORK_MAX)],
-    ['Triggers and foreign key actions that one statement can fire', plain(TRIGGERS_MAX)],
+    ['Triggers and cascading deletes that one statement can fire', plain(TRIGGERS_MAX)],
     [
       'Generated columns in a chain, where each uses the previous one',
       plain(GENERATED_COLUMNS_MAX),

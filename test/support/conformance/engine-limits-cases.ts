@@ -185,7 +185,7 @@ export const REFUSED: readonly Refused[] = [
   [
     'too many terms of a compound',
     [],
-    list(251, (i) => `SELECT ${i}`, ' UNION '),
+    list(401, (i) => `SELECT ${i}`, ' UNION '),
     'sql',
     /too many terms/,
   ],
@@ -294,7 +294,8 @@ export const ALLOWED: readonly (readonly [name: string, setup: readonly string[]
       [`CREATE TABLE w(${list(2000, (i) => `c${i}`)})`],
       'SELECT DISTINCT * FROM w',
     ],
-    ['250 terms of a compound', [], list(250, (i) => `SELECT ${i}`, ' UNION ')],
+    ['400 terms of UNION ALL', [], list(400, (i) => `SELECT ${i}`, ' UNION ALL ')],
+    ['250 terms of UNION', [], list(250, (i) => `SELECT ${i}`, ' UNION ')],
     ['250 terms of EXCEPT', [], list(250, (i) => `SELECT ${i}`, ' EXCEPT ')],
     [
       'a join of 64 tables',

@@ -137,6 +137,7 @@ const BAD_EDITS = {
   'an unknown collation': replacing('empty', ', v', ', v COLLATE mine'),
   'a violated constraint': replacing('t', 'varchar(36)', 'TEXT NOT NULL'),
   AUTOINCREMENT: replacing('t', 'PRIMARY KEY', 'PRIMARY KEY AUTOINCREMENT'),
+  'a long chain of OR': replacing('empty', ', v', `, v CHECK (k${' OR k'.repeat(300)})`),
   'a long chain of generated columns': replacing(
     'empty',
     ', v',

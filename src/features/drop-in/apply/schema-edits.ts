@@ -4,6 +4,7 @@
  * rows must match it.
  */
 import { SqlError, type Writer } from '../../../../wasm/engine.ts';
+import { Inspector } from '../../../../wasm/sqlite/inspector.ts';
 import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { foldCase, quotedName, quotedText } from '../../../sql/names.ts';
 import { unquoted } from '../../../sql/tokenizer.ts';
@@ -129,6 +130,9 @@ function compileDefinition(context: CommandContext, { type, name, sql }: Definit
   refuseOversized(context, trial, 0);
   const { statement, next } = context.writer.prepareNext(trial, 0);
   statement?.finalize();
+  // The edit stores the SQL as it is.
+  if (statement !== null && new Inspector(context.writer).isTooDeep(statement))
+    throw refusal(`group the long chains of AND or OR in the SQL of ${name} with parentheses`);
   // SQLite would ignore the rest, but it would run when a dump is restored.
   if (skipBlank(trial, next, true) < trial.length)
     throw refusal(`the SQL of ${name} has several statements`);
