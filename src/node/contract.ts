@@ -423,6 +423,8 @@ export interface MemberState {
   readonly availability?: OutageWatch | undefined;
   /** Absent if the runtime serves no shared data. */
   readonly pulls?: PullSource | undefined;
+  /** While a runtime has set this, callers without the `admin` right get its error. */
+  refuseNonAdmins?: (() => QuorliteError) | undefined;
   readonly timeouts?: { readonly quorumRttMs: number; readonly storeMs?: number };
   /**
    * While the node catches up or waits for a long entry, asks the leader whether the local tokens are current. Otherwise returns

@@ -76,12 +76,12 @@ export class Scheduled extends BackedUp {
 
 const nodes = createWorker();
 
-/** `/named` reaches a standalone database: a POST runs its body as SQL, a PUT restores it, and a DELETE deletes it. */
+/** `/named` reaches a standalone database: a POST runs its body as SQL, a PUT restores it with the options in its body, and a DELETE deletes it. */
 async function useNamed(request: Request, namespace: ObjectNamespace): Promise<unknown> {
   if (request.method === 'DELETE') return deleteDatabase(namespace, 'named');
   const db = connect(namespace, { name: 'named' });
   try {
-    if (request.method === 'PUT') return await db.backups.restore({});
+    if (request.method === 'PUT') return await db.backups.restore(await request.json());
     const { rows } = await db.execute(await request.text());
     await db.backups.flush();
     return rows;

@@ -91,9 +91,10 @@ describe.skipIf(MISSING_WORKERD)(`workerd ${MISSING_WORKERD}`, () => {
     });
   });
 
-  test('a mistake within a list leaves the database serving its previous schema', async () => {
-    expect(await query(MISTAKEN)).toMatchObject({
-      message: expect.stringContaining('no such table'),
+  test('a mistake within a list counts as a failed migration', async () => {
+    expect(await query(MISTAKEN)).toEqual({
+      code: 'CONFIG_INVALID',
+      message: expect.stringContaining('until its migrations succeed'),
     });
   });
 

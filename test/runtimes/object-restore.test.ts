@@ -4,6 +4,7 @@
  */
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
+import type { RestoreResult } from '../../src/node/restore-contract.ts';
 import { patientClient } from '../support/process-cluster.ts';
 import { insert, numbers } from '../support/restores.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
@@ -51,7 +52,7 @@ test.skipIf(MISSING_MINIFLARE !== '')(
 );
 
 test.skipIf(MISSING_MINIFLARE !== '')(
-  'a lost database is migrated after its restore, and only a deleted one starts empty',
+  'a database is migrated after each restore, and only a deleted one starts empty',
   { timeout: 90_000 },
   async () => {
     const migrations = [{ id: 1, name: 't', sql: 'CREATE TABLE t (n)' }];
@@ -79,7 +80,11 @@ test.skipIf(MISSING_MINIFLARE !== '')(
     await ask('POST', 'INSERT INTO t VALUES (1)');
     migrations.push({ id: 2, name: 'm', sql: 'ALTER TABLE t ADD m DEFAULT 2' });
     await loseStorage();
-    expect(await ask('PUT')).toMatchObject({ undo: null });
+    const { cluster, index, undo } = (await ask('PUT', '{}')) as RestoreResult;
+    expect(undo).toBeNull();
+    expect(await ask('POST', 'SELECT * FROM t')).toEqual([{ n: 1, m: 2 }]);
+    // The object stays awake during this one.
+    expect(await ask('PUT', JSON.stringify({ cluster, index }))).toMatchObject({ index });
     expect(await ask('POST', 'SELECT * FROM t')).toEqual([{ n: 1, m: 2 }]);
 
     for (const deleteAfterLoss of [true, false]) {

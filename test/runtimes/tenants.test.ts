@@ -11,6 +11,7 @@ import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
+import { ask } from '../support/access.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { runHere } from '../support/cli.ts';
@@ -359,7 +360,7 @@ describe.skipIf(MISSING_WORKERD)(
     test('stored, new and observed databases get the migrations of a deployment', async () => {
       const token = await signIn('watched');
       await signIn('asleep');
-      await signIn('duplicates');
+      const ofDuplicates = await signIn('duplicates');
       await client('duplicates').execute("INSERT INTO notes (text) VALUES ('a'), ('a')");
       const live = (await observer('watched', token)).live(
         'SELECT max(id) AS id FROM quorlite_migrations',
@@ -385,8 +386,19 @@ describe.skipIf(MISSING_WORKERD)(
       expect(await levelOf('duplicates')).toBe(2);
       await expect.poll(() => worker.output).toContain('SQL_CONSTRAINT');
       const failures = await (await worker.get('/migrate/asleep,duplicates')).json();
-      expect(failures).toMatchObject([{ name: 'duplicates', code: 'SQL_CONSTRAINT' }]);
+      const message = expect.stringContaining('UNIQUE constraint failed');
+      expect(failures).toEqual([{ name: 'duplicates', code: 'CONFIG_INVALID', message }]);
+      const asUser = (route: string, sql: string) =>
+        ask(`${worker.url}/db/duplicates`, ofDuplicates, route, { sql });
+      const insert = () => asUser('/v1/execute', "INSERT INTO notes (text) VALUES ('b')");
+      for (const response of [await insert(), await asUser('/v1/query', 'SELECT * FROM notes')]) {
+        const body = await response.text();
+        expect(JSON.parse(body).code).toBe('NOT_READY');
+        expect(body).not.toContain('UNIQUE');
+      }
       await client('duplicates').execute('DELETE FROM notes WHERE rowid = 2');
+      await expect.poll(async () => (await insert()).status).toBe(200);
+      expect(await (await worker.get('/migrate/duplicates')).json()).toEqual([]);
       const migrationEntries = async () =>
         (await (await worker.get('/db/later/v1/log', SECRET)).text()).match(/"migrate"/g)?.length;
       expect(await migrationEntries()).toBe(1);

@@ -33,6 +33,8 @@ export function checkObjectName(name: string): void {
 
 /** Marks a request that must not create its database. */
 export const EXISTING_ONLY = 'quorlite-existing-only';
+/** Marks a request that comes from outside the Worker. */
+export const FORWARDED = 'quorlite-forwarded';
 
 /**
  * Forwards a request of a client or observer, including WebSocket upgrades, to the standalone database with this name.
@@ -66,6 +68,7 @@ export async function forwardByName(
     const url = new URL(request.url);
     url.pathname = nodePath(STANDALONE) + pathBelow(url, basePath);
     const forwarded = new Request(url, request);
+    forwarded.headers.set(FORWARDED, '1');
     if (!creates) forwarded.headers.set(EXISTING_ONLY, '1');
     return await forwardToObject(databaseOf(namespace, name), forwarded);
   } catch (error) {

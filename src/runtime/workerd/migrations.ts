@@ -19,7 +19,7 @@ import {
   recordApplied,
 } from '../migrators/ledger.ts';
 import { applyWrangler } from '../migrators/wrangler.ts';
-import { deployOrStopUsers } from './deployment.ts';
+import type { DeployResult } from './deployment.ts';
 import type { ObjectNode } from './object-server.ts';
 
 const LIMITS = restarting(10_000);
@@ -40,7 +40,7 @@ export function migratorOf(
   const { migrations, migrationsTable } = Object(given);
   if (isWranglerList(migrations))
     return withClient((client) => applyFiles(client, migrations, migrationsTable));
-  // A mistake within a list counts as a failed migration, so it does not take the tenants offline.
+  // A mistake within a list counts as a failed migration, so administrators can still use the database.
   if (Array.isArray(given))
     return given.length === 0 ? null : ({ service }) => applyList(service, checkMigrations(given));
   try {
@@ -84,54 +84,42 @@ async function applyFiles(
   await recordApplied(client, files.at(-1)!.name);
 }
 
-/**
- * Never rejects. After a failure the database serves with the schema that it has, so that its data can be repaired or
- * exported. Its users wait until the rules of `sharing` are in force.
- */
-export async function migrateAtStart(
+/** Never rejects. After a failure the database keeps the schema that it has, so that its data can be repaired or exported. */
+export async function deploy(
   node: ObjectNode,
   migrator: Migrator | null,
   sharing?: SharingDefinition,
-): Promise<void> {
-  // Devices get signals only for the writes after that.
-  await node.waking;
-  await deployOrStopUsers(node, () => deploy(node, migrator, sharing));
-}
-
-/** Returns false if `sharing` is not in force. */
-async function deploy(
-  node: ObjectNode,
-  migrator: Migrator | null,
-  sharing?: SharingDefinition,
-): Promise<boolean> {
+): Promise<DeployResult> {
   const { service } = node;
   const schemaBefore = migrator && (await schemaVersionOf(service));
-  const isMigrated = await succeeds(node, 'migration failed: serving the previous schema', () =>
+  const migrationError = await errorOf(node, 'migration failed: serving only administrators', () =>
     migrator?.(node),
   );
-  const isInForce = await succeeds(
+  const sharingError = await errorOf(
     node,
     'sharing failed: actions and pulls wait',
-    () => sharing && applySharing(node, sharing, isMigrated),
+    () => sharing && applySharing(node, sharing, migrationError === null),
   );
   // After `share`, which usually repairs what the migrations of its release have invalidated.
   if (migrator && schemaBefore !== (await schemaVersionOf(service))) await logInvalidated(node);
-  return isInForce;
+  return { migrationError, isInForce: sharingError === null };
 }
 
-async function succeeds(
+/** Logs the error too. */
+async function errorOf(
   { service, logger }: ObjectNode,
   failure: string,
   step: () => Promise<void> | undefined,
-): Promise<boolean> {
+): Promise<QuorliteError | null> {
   try {
     await step();
-    return true;
-  } catch (error) {
-    const { code, message, hint } = asQuorliteError(error);
+    return null;
+  } catch (thrown) {
+    const error = asQuorliteError(thrown);
+    const { code, message, hint } = error;
     const database = service.status().clusterId;
     logger.error(failure, { database, code, error: message, ...(hint && { hint }) });
-    return false;
+    return error;
   }
 }
 

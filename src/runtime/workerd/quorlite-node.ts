@@ -27,7 +27,8 @@ import {
   STANDALONE,
   type WorkerEnvironment,
 } from './contract.ts';
-import { EXISTING_ONLY } from './databases.ts';
+import { EXISTING_ONLY, FORWARDED } from './databases.ts';
+import { Deployment } from './deployment.ts';
 import { Hibernation, maySleep, SLEEP_MS } from './hibernation.ts';
 import {
   createIncarnation,
@@ -36,12 +37,7 @@ import {
   incarnationOf,
 } from './incarnation.ts';
 import { withIssuedTokens } from './issued-tokens.ts';
-import {
-  type Migrator,
-  migrateAtStart,
-  migratorOf,
-  type WranglerMigrations,
-} from './migrations.ts';
+import { deploy, type Migrator, migratorOf, type WranglerMigrations } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
 import { trySetAlarm } from './platform.ts';
@@ -83,7 +79,7 @@ export class QuorliteNode {
    * The migrations of named standalone databases: a list as for `db.migrate`, Wrangler's files as `[{ name, sql }]`, or
    * the default export of drizzle-kit's `migrations.js`.
    * Each database applies the pending ones when it starts, before it serves a request. If one fails, the
-   * error is logged, the database keeps its previous schema, and the next start tries again. With a value in another
+   * error is logged, and the database serves only administrators at its URL until a later attempt succeeds. With a value in another
    * format, every request fails with `CONFIG_INVALID`. Cluster nodes do not use this property, and observers refuse it.
    * Default: none.
    *
@@ -104,6 +100,7 @@ export class QuorliteNode {
   declare protected readonly sharing: SharingDefinition | undefined;
   readonly #hibernation = new Hibernation();
   #migrating: Promise<void> | null = null;
+  #deployment: Deployment | null = null;
   #hasAutomaticBackups = false;
 
   /** Called by the platform with the object's state and the Worker's variables and bindings. */
@@ -144,6 +141,9 @@ export class QuorliteNode {
         const headers = { [INCARNATION_HEADER]: incarnationOf(this.ctx.storage) };
         return new Response(null, { status: 204, headers });
       }
+      // The Worker has the API secret too, but its code expects the deployed schema.
+      if (this.#deployment?.isMigrated === false && !request.headers.has(FORWARDED))
+        await this.#deployment.requireMigrations();
       return await node.fetch(request);
     } catch (error) {
       return refusalOf(request, startError(error));
@@ -206,6 +206,7 @@ export class QuorliteNode {
     }
     const node = this.#hibernation.node ?? this.#start(this.#resolveId(named));
     if (this.#migrating !== null) await this.#migrating;
+    if (this.#deployment?.running) await this.#deployment.running;
     return node;
   }
 
@@ -246,6 +247,7 @@ export class QuorliteNode {
     const migrator = id === STANDALONE ? migratorOf(this.migrations) : null;
     if (id === STANDALONE && this.#storedId() === null) createIncarnation(this.ctx.storage);
     this.#storeId(id);
+    this.#deployment = null;
     const node = this.openNode(id);
     // The platform may stop the object without notice, so the alarm must precede the first write.
     if (this.#watchesBackups(node)) void this.#armWatchdog();
@@ -265,7 +267,12 @@ export class QuorliteNode {
     const inside = node.service.inside as Node;
     const migrate = async (): Promise<void> => {
       await inside.joining.backupCheck.running;
-      if (inside.joining.refusal === null) return migrateAtStart(node, migrator, sharing);
+      if (inside.joining.refusal === null) {
+        this.#deployment = new Deployment(node, () =>
+          deploy(node, migrator, sharing).finally(this.#hibernation.hold()),
+        );
+        return;
+      }
       // Until a restore, there is no database to migrate.
       inside.watchers.until(
         () => !inside.pristine || undefined,

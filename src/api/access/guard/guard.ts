@@ -76,10 +76,12 @@ export class Guard {
     this.writeScope = storedId + writtenTablesOf(holder.grant) || undefined;
   }
 
-  /** Throws `UNAUTHENTICATED` or `FORBIDDEN`. */
+  /** Throws `UNAUTHENTICATED`, `FORBIDDEN` or `NOT_READY`. */
   needs(right: Right): void {
     if (this.lifetime.hasEnded()) throw tokenEnded();
     checkRight(this.grant, right);
+    const refuse = this.context.service.inside?.refuseNonAdmins;
+    if (refuse && this.poolOwner !== ADMIN) throw refuse();
   }
 
   audit(
