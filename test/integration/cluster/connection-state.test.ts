@@ -358,6 +358,25 @@ describe('the shell', () => {
     expect(await logged()).toEqual([[40, 0]]);
   });
 
+  test.each([
+    ['CREATE TEMP TABLE scratch (v)', 'DROP TABLE scratch'],
+    [OFF, 'PRAGMA foreign_keys = ON'],
+  ])('runs no dot command before the statements that follow %s', async (start, end) => {
+    const insert = (value: number) => `${start}; INSERT INTO log VALUES (${value}, 0);`;
+    expect(await shell(`${insert(1)}\n.tables`)).toMatchObject({
+      stdout: '',
+      stderr: expect.stringContaining('this dot command would run before'),
+    });
+    expect((await shell(`${insert(2)}\n.mode csv\n${end};\n.tables`)).stdout).toContain('log');
+    expect((await shell(`${insert(3)}\n.quit\n${insert(4)}`)).code).toBe(0);
+    expect((await logged()).map(([value]) => value)).toEqual([2, 3]);
+  });
+
+  test('does not read a file with foreign keys on after they were turned off', async () => {
+    const { stderr } = await shell(`${OFF};\n.read changes.sql`);
+    expect(stderr).toContain('this dot command would run before');
+  });
+
   test('points at the right place in a transaction that reads the counters', async () => {
     const { stderr } = await shell(
       'DELETE FROM c;\nBEGIN;\nSELECT changes();\nSELECT nope;\nCOMMIT;',

@@ -15,6 +15,8 @@ import { AutoincrementCounters } from './autoincrement-counters.ts';
 import { type Mark, PartBuffer } from './part-buffer.ts';
 import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';
 
+const SETTING_COMMAND = /^\.(?:mode|timer|slow|consistency|help)\b/;
+
 interface OpenTransaction {
   readonly line: number;
   /** The buffer position and the relaxed foreign key PRAGMAs at BEGIN. */
@@ -33,6 +35,8 @@ export class BatchingSplitter extends ScriptSplitter {
   #rolledBack = false;
   /** Line of a BEGIN that the script never ended; 0 if there is none. */
   #unfinishedLine = 0;
+  /** A `.quit` that follows the batch which was returned last. */
+  #quit: ScriptPart | null = null;
 
   override get idle(): boolean {
     return this.#buffer.isEmpty && this.#open === null && super.idle;
@@ -43,8 +47,11 @@ export class BatchingSplitter extends ScriptSplitter {
   }
 
   override next(last: boolean = false): ScriptPart | null {
+    const quit = this.#quit;
+    this.#quit = null;
+    if (quit !== null) return quit;
     for (let part = super.next(last); part !== null; part = super.next(last)) {
-      if (part.kind === 'dot') return part;
+      if (part.kind === 'dot') return this.#open === null ? this.#atDotCommand(part) : part;
       if (this.#isFree && this.passThrough(part.text)) return part;
       if (!this.#takeControl(part) && !this.#open?.counters.take(part.text)) {
         this.scope.add(part.text);
@@ -54,6 +61,17 @@ export class BatchingSplitter extends ScriptSplitter {
       if (this.#isFree && !this.#buffer.isEmpty) return this.#takeBatch();
     }
     return last ? this.#rest() : null;
+  }
+
+  /** A dot command cannot be part of a batch, so it would overtake the buffered statements. */
+  #atDotCommand(part: ScriptPart): ScriptPart {
+    if (this.#buffer.isEmpty || SETTING_COMMAND.test(part.text)) return part;
+    // The statements of `.read` would run without the PRAGMAs.
+    if (this.#buffer.onlyPragmas && !/^\.read\b/.test(part.text)) return part;
+    if (!/^\.(?:quit|exit)\b/.test(part.text))
+      return { ...part, kind: 'refused', error: overtakesBatch() };
+    this.#quit = part;
+    return this.#takeBatch();
   }
 
   get #isFree(): boolean {
@@ -116,6 +134,13 @@ export class BatchingSplitter extends ScriptSplitter {
     this.#unfinishedLine = 0;
     return line === 0 ? null : { kind: 'refused', text: '', line, error: missingCommit() };
   }
+}
+
+function overtakesBatch(): QuorliteError {
+  return badRequest(
+    'this dot command would run before the statements since CREATE TEMP or PRAGMA foreign_keys = OFF, which have not been applied',
+    'before this line, drop the TEMP objects and turn foreign keys on again',
+  );
 }
 
 function missingCommit(): QuorliteError {
