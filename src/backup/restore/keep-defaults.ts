@@ -7,19 +7,16 @@ import {
   hasChangedRows,
 } from '../../node/engine-change/changed-defaults.ts';
 import { rewriteSteps } from '../../node/engine-change/rewrite-steps.ts';
-import { clusterSettings } from '../../node/engine-change/schema.ts';
-import { fastForward } from '../../node/recovery/fast-forward.ts';
 import { foldCase, quotedName } from '../../sql/names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { engineOf, SCRATCH_HOST } from '../../state-machine/database/engines.ts';
-import { engineLimits } from '../../state-machine/settings/state.ts';
+import { engineOf, requireSameDefaults } from '../../state-machine/database/engines.ts';
 import { rewriteRows } from '../../state-machine/steps/engine-change/repairs.ts';
-import { EngineChangeStep } from '../../state-machine/steps/engine-change/step.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { editReplayed } from './edit-replayed.ts';
 
 /**
  * Rewrites rows of a replayed database with its own engine, before `target` reads them. With `tables`, only those.
- * Throws `NOT_SUPPORTED` if a value would change.
+ * Throws `NOT_SUPPORTED` if a value would change, and `ENGINE_MISMATCH` if that needs a missing engine.
  */
 export async function keepDefaults(
   machine: StateMachine,
@@ -27,13 +24,11 @@ export async function keepDefaults(
   pace: () => Promise<void>,
   tables?: readonly string[],
 ): Promise<void> {
-  if (machine.lacksEngine || machine.engineName === engineOf(target)) return;
+  if (machine.lacksEngine) return requireSameDefaults(machine, target, tables);
+  if (machine.engineName === engineOf(target)) return;
   const columns = changedDefaults(machine, target).filter(
     ({ table }) => tables?.map(foldCase).includes(foldCase(table)) ?? true,
   );
-  if (columns.length === 0) return;
-  // The rows would overwrite the pages that an unfinished restore has staged.
-  await fastForward(machine, machine.wall);
   for (const column of columns) {
     const isRewritten = !column.isMarked && (await rewrite(machine, column, pace));
     if (isRewritten || !hasChangedRows(machine, target, column)) continue;
@@ -51,24 +46,17 @@ async function rewrite(
   column: ChangedDefault,
   pace: () => Promise<void>,
 ): Promise<boolean> {
-  const database = machine.databases.step(EngineChangeStep).host.catalog.get(machine.database.id)!;
-  for (const _ of database.dropStagedPages()) await pace();
-  database.closeWriter();
-  const limits = engineLimits(clusterSettings(machine));
-  const writer = machine.engine.openWriter(database.store, SCRATCH_HOST, limits);
-  writer.featureLevel = machine.level;
   try {
-    const steps = rewriteSteps(column, async (sql, params) => {
-      await pace();
-      return new Trusted(writer).run(sql, ...params);
+    await editReplayed(machine, pace, async (writer) => {
+      const steps = rewriteSteps(column, async (sql, params) => {
+        await pace();
+        return new Trusted(writer).run(sql, ...params);
+      });
+      for await (const step of steps) rewriteRows(writer, step);
     });
-    for await (const step of steps) rewriteRows(writer, step);
     return true;
   } catch (error) {
     if (error instanceof SqlError && error.kind === 'sql') return false;
     throw error;
-  } finally {
-    writer.close();
-    database.retireReaders();
   }
 }

@@ -41,6 +41,7 @@ import {
   restoreSource,
 } from './find-database.ts';
 import { keepDefaults } from './keep-defaults.ts';
+import { definitionOf, keepSharing } from './keep-sharing.ts';
 import { stagedModules } from './module-records.ts';
 import { validTokens } from './new-cluster.ts';
 import { discardReplay, pacer, type ReplayOptions, replay } from './replay.ts';
@@ -203,9 +204,11 @@ class Replacement {
   readonly #options: Options;
   readonly #node: RestoringNode;
   readonly #replayed: ReplayedDatabase;
-  readonly #restored: FrozenState;
   readonly #floor: number;
   readonly #isFork: boolean;
+  /** Set during the pause. */
+  #restored!: FrozenState;
+  #warnings: string[] = [];
   #since: LogIndex = 0;
   #renewal: TimerHandle | null = null;
 
@@ -213,7 +216,6 @@ class Replacement {
     this.#options = options;
     this.#node = node;
     this.#replayed = replayed;
-    this.#restored = replayed.machine.freeze!([]);
     this.#isFork = node.database.name === DRAFT;
     this.#floor = floor;
   }
@@ -234,7 +236,7 @@ class Replacement {
     const { pageCount, pageHash } = this.#restored.meta;
     try {
       const appliedIndex = await this.#call(SWITCH, [pageCount, pageHash, this.#floor], SWITCH_MS);
-      return { ...report, appliedIndex, undo };
+      return { ...report, warnings: [...report.warnings, ...this.#warnings], appliedIndex, undo };
     } catch (error) {
       if (this.#isFork) throw error;
       const hint = `restoring index ${index} again is safe; the undo point is index ${undo.index}`;
@@ -252,9 +254,13 @@ class Replacement {
       this.#renewLater();
       await whenApplied(this.#node, this.#since);
       const undo = await this.#node.secure(this.#since);
+      const { machine } = this.#replayed;
+      const definition = await this.#readCurrent(definitionOf);
+      this.#warnings = await keepSharing(machine, definition, pacer(this.#options));
+      this.#restored = machine.freeze!([]);
       await this.#stageAll();
       // The engine may have been switched since the first check.
-      requireSchema(this.#replayed.machine, this.#node.replica.stateMachine.engine);
+      requireSchema(machine, this.#node.replica.stateMachine.engine);
       await this.#node.recordUndo?.(undo);
       return undo;
     } catch (error) {
@@ -275,7 +281,7 @@ class Replacement {
   }
 
   async #stageAll(): Promise<void> {
-    const current = await this.#freezeCurrent();
+    const current = await this.#readCurrent((machine) => machine.freeze!([]));
     const differing = await changedPages(this.#restored, current, pacer(this.#options)).finally(
       () => current.release(),
     );
@@ -302,14 +308,18 @@ class Replacement {
     await flush();
   }
 
-  #freezeCurrent(): Promise<FrozenState> {
+  #readCurrent<T>(read: (current: StateMachine) => T): Promise<T> {
     const machine = this.#node.replica.stateMachine;
     return new Promise((resolve, reject) => {
       machine.betweenEntries((isOpen) => {
         const current = machine.databases.get(this.#node.database.id);
-        if (current === undefined) reject(databaseDeleted());
-        else if (isOpen) resolve(current.freeze!([]));
-        else reject(new QuorliteError('NOT_READY', 'this node cannot read its state now'));
+        try {
+          if (current === undefined) throw databaseDeleted();
+          if (!isOpen) throw new QuorliteError('NOT_READY', 'this node cannot read its state now');
+          resolve(read(current));
+        } catch (error) {
+          reject(error);
+        }
       });
     });
   }

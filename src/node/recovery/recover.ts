@@ -20,6 +20,7 @@ import {
   isUpgrade,
   missingEngine,
   needsEngine,
+  requireSameDefaults,
 } from '../../state-machine/database/engines.ts';
 import type {
   Identity,
@@ -267,9 +268,14 @@ function checkEngines({ stateMachine, start }: Recovered, options: RecoverOption
   }
   const canUpgrade =
     isAlone && name === stateMachine.engineName && isUpgrade(name, engineOf(options.engine));
-  if (isReplayable && (hasEngine || canUpgrade)) return;
-  stateMachine.close();
-  throw missingEngine('this data directory', name, options);
+  if (isReplayable && hasEngine) return;
+  try {
+    if (!isReplayable || !canUpgrade) throw missingEngine('this data directory', name, options);
+    for (const one of stateMachine.databases.all()) requireSameDefaults(one, options.engine);
+  } catch (error) {
+    stateMachine.close();
+    throw error;
+  }
 }
 
 /**

@@ -6,7 +6,8 @@ import { type Engine, type EngineHost, SqlError, type Writer } from '../../../wa
 import type { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { RowidHook } from '../../../wasm/sqlite/rowid-hook.ts';
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
-import { quotedName, quotedText } from '../../sql/names.ts';
+import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
+import { convertsNumbers, textDefaultsOf } from '../../sql/text-defaults.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
@@ -27,6 +28,8 @@ const WITHOUT_SQL: readonly number[] = [
 ];
 const OBJECTS = `SELECT type, name FROM sqlite_schema
   WHERE type IN ('table', 'view') OR (type = 'index' AND sql LIKE '%libsql_vector_idx%')`;
+const WITH_DEFAULTS = `SELECT name, sql FROM sqlite_schema
+  WHERE type = 'table' AND rootpage AND sql LIKE '%default%'`;
 const SEQUENCES = `SELECT name FROM ${SEQUENCES_TABLE} LIMIT 1`;
 /** For connections whose results depend on neither time nor randomness. */
 export const SCRATCH_HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
@@ -119,9 +122,40 @@ export function requireSchema(machine: StateMachine, target: Engine): void {
   });
 }
 
-/** Lets a new cluster start from a state whose engine this node lacks. Throws like `requireSchema`. */
+/**
+ * For a database whose engine this node lacks, so that it cannot rewrite older rows. Throws `ENGINE_MISMATCH` if `target` may
+ * read another default in them. With `tables`, it checks only those.
+ */
+export function requireSameDefaults(
+  machine: StateMachine,
+  target: Engine,
+  tables?: readonly string[],
+): void {
+  const { engineName } = machine;
+  if (convertsNumbers(engineName.split('/')[1] ?? '') === convertsNumbers(target.id.version))
+    return;
+  withWriter(target, machine.scratch(), machine.settings() as ClusterSettings, (sql) => {
+    for (const [table, definition] of sql.run<[string, string]>(WITH_DEFAULTS)) {
+      if (tables?.map(foldCase).includes(foldCase(table)) === false) continue;
+      const changed = textDefaultsOf(definition).find(
+        ({ number }) => sql.run(`SELECT CAST(${number} AS TEXT)`)[0]![0] !== number,
+      );
+      if (changed === undefined) continue;
+      throw new QuorliteError(
+        'ENGINE_MISMATCH',
+        `table ${quotedName(table)} needs the engine ${engineName}, because this node would read the default of ${quotedName(changed.column)} differently`,
+        { hint: 'nothing was changed: add that engine to extraEngines', outcome: 'not-applied' },
+      );
+    }
+  });
+}
+
+/** Lets a new cluster start from a state whose engine this node lacks. Throws like `requireSchema` and `requireSameDefaults`. */
 export function replaceMissingEngine(machine: StateMachine): void {
-  for (const database of machine.databases.all()) requireSchema(database, machine.engine);
+  for (const database of machine.databases.all()) {
+    requireSchema(database, machine.engine);
+    if (machine.lacksEngine) requireSameDefaults(database, machine.engine);
+  }
   machine.setEngine(engineOf(machine.engine));
 }
 

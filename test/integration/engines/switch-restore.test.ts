@@ -82,6 +82,36 @@ describe.each([
     expect(await numbers(db)).toEqual([OLD]);
   });
 
+  test('without the old engine, nothing opens rows whose default would change', async () => {
+    const site = new Site();
+    const first = await site.begin({}, { engine: old });
+    await first.client.batch(`CREATE TABLE apps AS SELECT 1 AS id;
+      ALTER TABLE apps ADD version TEXT DEFAULT 1.10; ALTER TABLE t ADD same TEXT DEFAULT 1.5`);
+    await first.client.backups.create();
+    const { index } = first.service.databaseHash();
+    const cluster = first.service.status().clusterId;
+    await first.client.snapshot();
+    await first.shutdown();
+
+    const REASON = 'would read the default of "version" differently';
+    const refused = { code: 'ENGINE_MISMATCH', message: expect.stringContaining(REASON) };
+    expect((await site.restore('new', '--index', index)).stderr).toContain(REASON);
+    const recover = ['cluster', 'recover', '--data-dir', site.path('old'), '--yes'];
+    expect((await runHere(recover)).stderr).toContain(REASON);
+    // Only another build of the same engine is an upgrade.
+    if (old !== 'sqljs') await expect(site.start('old')).rejects.toMatchObject(refused);
+    const { client: db } = await site.startBeside('running');
+    await expect(db.backups.restore({ cluster, index })).rejects.toMatchObject(refused);
+    const restoreTable = (name: string) =>
+      db.backups.restoreTables({ cluster, index, tables: [name] });
+    await expect(restoreTable('apps')).rejects.toMatchObject(refused);
+    await restoreTable('t');
+
+    await site.restored('new', '--cluster', cluster, '--index', index, '--extra-engines', old);
+    const { client } = await site.start('new', undefined, { extraEngines: [old] });
+    expect(await client.queryValue('SELECT version FROM apps')).toBe('1.10');
+  });
+
   test('without the old engine, cluster recover keeps the checkpoint', async () => {
     const site = new Site();
     const first = await site.start('old', undefined, { engine: old });

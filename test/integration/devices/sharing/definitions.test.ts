@@ -6,7 +6,7 @@ import { connectSql } from '../../../../src/exports/client-sql.ts';
 import { connect, defineSharing, type NodeConfig } from '../../../../src/exports/index.ts';
 import { QuorliteDialect } from '../../../../src/exports/kysely.ts';
 import { inspectSharing } from '../../../../src/features/devices/sharing/client/share.ts';
-import { codeOf, SECRET } from '../../../support/access.ts';
+import { ask, codeOf, SECRET } from '../../../support/access.ts';
 import { nodeWith, scratch } from '../../../support/exports.ts';
 import { bytes } from '../../../support/imports.ts';
 import { Provider } from '../../../support/jwt-provider.ts';
@@ -68,14 +68,49 @@ test('backups and exports keep the definition and the keys of deleted groups', a
     await copy.client.import(db.export({ format }));
     copies.push(copy);
   }
-  await db.share({ ...LISTS, version: 2, actions: {}, retired: Object.keys(LISTS.actions) });
-  expect(await create(node, 2)).toBe('NOT_FOUND');
+  expect(await create(node, 2)).toBe('OK');
   await db.backups.restore({ index });
   for (const copy of [node, ...copies]) {
     expect(await copy.client.share(LISTS)).toMatchObject({ version: 1, changed: false });
     expect([await create(copy, 1), await create(copy, 2)]).toEqual(['FORBIDDEN', 'OK']);
   }
 }, 120_000);
+
+test('a restore into a running cluster keeps later rules, and users wait for their schema', async () => {
+  const node = await new Site().begin({}, config);
+  const db = node.client;
+  await db.batch(LISTS_SCHEMA);
+  await db.share(LISTS);
+  const { index } = await db.execute('DELETE FROM lists');
+  await db.share({ ...LISTS, version: 2, actions: {}, retired: Object.keys(LISTS.actions) });
+  expect((await db.backups.restore({ index })).warnings).toEqual([
+    expect.stringContaining('stays at version 2'),
+  ]);
+  expect(await create(node, 1)).toBe('NOT_FOUND');
+
+  const migration = 'CREATE TABLE later (list TEXT NOT NULL PRIMARY KEY)';
+  await db.execute(migration);
+  const tables = { ...LISTS.tables, later: { group: 'list', columns: ['list'] } };
+  await db.share({ ...LISTS, version: 3, tables });
+  await db.backups.restore({ index });
+  // A client would retry until its timeout.
+  const args = { group: groupKey('ada', 1), name: 'Trip' };
+  const response = await ask(node.url, user.token, '/v1/actions/create', { args });
+  expect(await response.json()).toMatchObject({ code: 'NOT_READY' });
+  await db.execute(migration);
+  expect(await create(node, 1)).toBe('OK');
+}, 120_000);
+
+test('share refuses the modifiers of a local time zone', async () => {
+  const { db } = await nodeWith(LISTS_SCHEMA);
+  const share = (sql: string) =>
+    db.share({ ...LISTS, actions: { day: { allow: 'self', run: [{ sql, returns: true }] } } });
+  for (const sql of ["SELECT date('now', 'localtime')", "SELECT time(lower('12:00'), 'UTC')"])
+    await expect(share(sql)).rejects.toThrow('action day: it runs in UTC');
+  expect(await share("SELECT date('now', '+09:00'), lower('UTC'), 'localtime'")).toMatchObject({
+    changed: true,
+  });
+});
 
 test('an import replaces a definition only on request, and share replaces a malformed one', async () => {
   const { db } = await nodeWith(LISTS_SCHEMA);

@@ -15,6 +15,7 @@ import type { CommandOutcome } from '../../../../wire/result.ts';
 import * as Since from '../../../../wire/since.ts';
 import type { Querying, Rows } from '../../sharing/definition/schema.ts';
 import { shapeProblems } from '../../sharing/definition/shape.ts';
+import { timeZoneProblems } from '../../sharing/definition/time-zones.ts';
 import { breakingChanges, canonicalJson } from '../../sharing/definition/versions.ts';
 import { reviewDefinition, type SharingReview } from '../../sharing/definition/warnings.ts';
 import type { SharingDefinition } from '../wire/definition.ts';
@@ -57,6 +58,7 @@ export async function share(
     if (replaces <= version)
       refuse([...problems, ...(isComparable ? breakingChanges(stored, definition) : [])]);
     if (replaces >= version) return { version: replaces, changed: false, ...notes };
+    refuse(timeZoneProblems(definition));
 
     // A node that has just started reports the current feature level only after a read.
     await requireSupport(driver, definition, limits());
