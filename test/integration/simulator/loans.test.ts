@@ -11,7 +11,8 @@ import { LOAN_OUTAGES } from '../../support/simulated-loans/outages.ts';
 import { loansWorkload } from '../../support/simulated-loans/workload.ts';
 
 const LONG = { timeout: 300_000 };
-const EMBEDDED = { embedded: 1, backups: false, slowLinks: false, slowDisks: false } as const;
+const EMBEDDED = { embedded: 1, backups: false } as const;
+const HEALTHY = { slowLinks: false, slowDisks: false, upgrade: false } as const;
 
 function run(seed: number, options: Partial<SimulateOptions>) {
   const swarm = { ...EMBEDDED, ...options.swarm };
@@ -19,7 +20,7 @@ function run(seed: number, options: Partial<SimulateOptions>) {
 }
 
 test.each(seeds(1))('without faults, no holder of the lock fails, seed %i', LONG, async (seed) => {
-  const swarm = { voters: 3, upgrade: false, faultsMs: 3000, clockErrorMs: 800 };
+  const swarm = { ...HEALTHY, voters: 3, faultsMs: 3000, clockErrorMs: 800 };
   const { failure, counts } = await run(seed, { workloads: [loansWorkload], faults: [], swarm });
   expect(failure).toBeNull();
   expect(counts['loans embedded calls']).toBeGreaterThan(20);
