@@ -19,6 +19,8 @@ import type {
   VerifyRequest,
 } from '../node/restore-contract.ts';
 import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
+import type { DroppedTrigger } from '../sql/dropped-triggers.ts';
+import type { MigrationDialect } from '../sql/migration-dialect.ts';
 import type { ExportForm } from '../wire/export-format.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 import type { ModulePart } from '../wire/modules/transaction-parts.ts';
@@ -69,6 +71,16 @@ export interface TxnOptions extends ExecuteOptions {
   readonly guard?: Guard | undefined;
 }
 
+/** Options of `migrate`. All but those of `FencingOptions` need a directory. */
+export interface MigrateOptions extends FencingOptions {
+  /** Pass `'sqlite'` or `'d1'` for files with double-quoted strings. Default: `'quorlite'`. */
+  readonly dialect?: MigrationDialect | undefined;
+  /** The table in which Drizzle or Wrangler records the applied files. Default: that of the tool. */
+  readonly migrationsTable?: string | undefined;
+  /** A glob for Wrangler's files, relative to the directory. Default: `migrations_pattern` in its configuration. */
+  readonly migrationsPattern?: string | undefined;
+}
+
 /** The result of `migrate`. */
 export interface MigrateResult {
   /** The migrations that this call has applied. */
@@ -77,6 +89,8 @@ export interface MigrateResult {
   current: number;
   /** Present if this call has applied a migration, and the stored sharing definition does not fit the schema now. */
   invalidated?: Invalidated;
+  /** Present if this call has rebuilt a table, and has not created its triggers again. */
+  droppedTriggers?: readonly DroppedTrigger[];
 }
 
 /** What does not work until a migration or a new version of the sharing definition repairs it. */
@@ -350,7 +364,7 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
    * has `invalidated`.
    *
    * On Node.js, Deno and Bun, `migrations` may be the path of a directory with files named like
-   * `1_create_users.sql`.
+   * `1_create_users.sql`. A directory of Drizzle, Prisma or Wrangler is read and recorded by that tool's rules.
    *
    * @example
    * await db.migrate([{ id: 1, name: 'users', sql: 'CREATE TABLE users (id INTEGER PRIMARY KEY)' }]);
@@ -358,7 +372,7 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
    */
   migrate(
     migrations: readonly Migration[] | string,
-    options?: FencingOptions,
+    options?: MigrateOptions,
   ): Promise<MigrateResult>;
   /**
    * Returns a client of the database `name`, on this client's connection and session. Nothing is sent or retained, so you

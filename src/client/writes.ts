@@ -3,6 +3,7 @@
  * arguments, encodes one operation for the driver, and converts the result.
  */
 
+import { withDroppedTriggers } from '../sql/dropped-triggers.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import { EXPECTATIONS } from '../wire/expectation.ts';
@@ -231,7 +232,7 @@ export function createWrites(
       const checked = checkMigrations(migrations);
       return submitFenced({ op: 'migrate', migrations: checked, lock }, options, (result) => {
         const { applied, current } = migratedOf(result);
-        return { applied, current };
+        return withDroppedTriggers({ applied, current }, checked);
       });
     },
     async act(name, given, options) {

@@ -15,6 +15,7 @@ export type {
   Invalidated,
   LiveOptions,
   MemberOptions,
+  MigrateOptions,
   MigrateResult,
   OrmLiveOptions,
   Query,
@@ -140,6 +141,8 @@ export type {
   VerifyRequest,
 } from '../node/restore-contract.ts';
 export type { RunningStatement, StatementList } from '../node/statements-contract.ts';
+export type { DroppedTrigger } from '../sql/dropped-triggers.ts';
+export type { MigrationDialect } from '../sql/migration-dialect.ts';
 export type { Constraint, ConstraintKind } from '../util/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../util/error.ts';
 export type { Grant, Right, TokenLimits } from '../wire/access/grant.ts';

@@ -6,7 +6,14 @@ import { badRequest, QuorliteError } from '../util/error.ts';
 
 interface Files {
   readFileSync(path: string, encoding: 'utf8'): string;
-  readdirSync(path: string, options: { recursive: boolean }): string[];
+  readdirSync(path: string): string[];
+  statSync(path: string): { isFile(): boolean };
+}
+
+interface Paths {
+  resolve(...paths: string[]): string;
+  dirname(path: string): string;
+  readonly posix: { normalize(path: string): string };
 }
 
 /** Throws `BAD_REQUEST`, or `NOT_SUPPORTED` on a runtime without files. */
@@ -14,16 +21,34 @@ export function readText(path: string): string {
   return reading(path, (files) => files.readFileSync(path, 'utf8'));
 }
 
-/** Lists a directory recursively, sorted, with `/` as the separator. Throws like `readText`. */
+/** The sorted names in a directory. Throws like `readText`. */
 export function listFolder(path: string): string[] {
-  const paths = reading(path, (files) => files.readdirSync(path, { recursive: true }));
-  return paths.map((one) => one.replaceAll('\\', '/')).sort();
+  return reading(path, (files) => files.readdirSync(path)).sort();
 }
 
-function findFiles(): Files | undefined {
+/** Whether `path` is a file, or a link to one, that this process can see. */
+export function isFile(path: string): boolean {
+  try {
+    return builtin<Files>('node:fs')?.statSync(path).isFile() ?? false;
+  } catch {
+    return false;
+  }
+}
+
+/** The sorted names of the subdirectories that contain `file`. Throws like `readText`. */
+export function foldersWith(path: string, file: string): string[] {
+  return listFolder(path).filter((name) => isFile(`${path}/${name}/${file}`));
+}
+
+/** The functions of `node:path`, for a caller that is about to read `path`. Throws like `readText`. */
+export function localPaths(path: string): Paths {
+  return reading(path, () => builtin<Paths>('node:path')!);
+}
+
+function builtin<T>(name: string): T | undefined {
   const host = globalThis as { process?: { getBuiltinModule?(name: string): unknown } };
   try {
-    return host.process?.getBuiltinModule?.('node:fs') as Files | undefined;
+    return host.process?.getBuiltinModule?.(name) as T | undefined;
   } catch {
     // Edge runtimes define the function, but it throws.
     return undefined;
@@ -31,7 +56,7 @@ function findFiles(): Files | undefined {
 }
 
 function reading<T>(path: string, read: (files: Files) => T): T {
-  const files = findFiles();
+  const files = builtin<Files>('node:fs');
   if (files === undefined) {
     throw new QuorliteError(
       'NOT_SUPPORTED',

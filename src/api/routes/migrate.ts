@@ -1,6 +1,7 @@
 /** `POST /v1/migrate`. */
 
 import { withInvalidated } from '../../features/devices/sharing/client/invalidated.ts';
+import { withDroppedTriggers } from '../../sql/dropped-triggers.ts';
 import { integer, list, text } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
@@ -35,6 +36,7 @@ const migrateBody = bodyShape(['migrations'], {
 const migrateSchema = indexedSchema('MigrateAnswer', ['applied', 'current'], {
   applied: arraySchema([], { id: { type: 'integer' }, name: { type: 'string' } }),
   current: field('integer', 'ID of the latest applied migration; 0 if there is none'),
+  droppedTriggers: arraySchema([], { name: { type: 'string' }, table: { type: 'string' } }),
   invalidated: objectSchema(
     ['tables', 'actions', 'problems'],
     {
@@ -54,7 +56,8 @@ async function migrate(call: Call<BodyOf<typeof migrateBody>>): Promise<ApiRespo
   const timeout = restartingTimeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
   const { service } = call.api;
   const migrating = write(call, { op: 'migrate', migrations, lock }, timeout, 'migrated').then(
-    ({ index, result: { applied, current } }) => ({ index, applied, current }),
+    ({ index, result: { applied, current } }) =>
+      withDroppedTriggers({ index, applied, current }, migrations),
   );
   const client = call.api.client?.(service);
   const { index, ...result } = await (client ? withInvalidated(migrating, client) : migrating);

@@ -5,15 +5,18 @@
 import { quotedName, quotedText } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { Ledger, MigrationFile } from './ledger.ts';
+import type { Ledger, ToolFile } from './ledger.ts';
 
 /** A migration of either format. */
-export interface DrizzleFile extends MigrationFile {
+export interface DrizzleFile extends ToolFile {
   /** The creation time in milliseconds. */
   readonly when: number;
   /** The SHA-256 of the file. */
   readonly hash: string;
 }
+
+/** The part of a ledger that depends on the format of the files. */
+export type Layout = Pick<Ledger<DrizzleFile>, 'definition' | 'selected' | 'backlog' | 'rowOf'>;
 
 interface Row {
   readonly rowid: SqlValue;
@@ -42,14 +45,13 @@ export function wholeSecond(when: number): number {
 }
 
 /** The table of Drizzle 1.0. An older table is upgraded atomically with the first pending file. */
-export function namedLedger(table: string, files: readonly DrizzleFile[]): Ledger<DrizzleFile> {
+export function namedLedger(table: string, files: readonly DrizzleFile[]): Layout {
   const quoted = quotedName(table);
   return {
-    table,
     definition:
       'id INTEGER PRIMARY KEY, hash text NOT NULL, created_at numeric, name text, applied_at TEXT',
     selected: 'rowid, created_at, hash, *',
-    next(values, columns) {
+    backlog(values, columns) {
       const nameAt = columns.indexOf('name');
       const rows = values.map((row) => ({
         rowid: row[0]!,
@@ -59,10 +61,10 @@ export function namedLedger(table: string, files: readonly DrizzleFile[]): Ledge
       }));
       const { recorded, unknown } = matchRows(files, rows);
       const covered = coveredByBaseline(files, recorded);
-      const file = files.find((one) => !recorded.has(one) && !covered.includes(one));
-      if (file === undefined) return undefined;
-      const newer = unknown.find(({ when }) => when >= file.when);
-      if (newer) throw ambiguous(file, newer, quoted);
+      const pending = files.filter((one) => !recorded.has(one) && !covered.includes(one));
+      const [file] = pending;
+      const newer = file && unknown.find(({ when }) => when >= file.when);
+      if (newer) return { files: pending, problem: ambiguous(file, newer, quoted) };
 
       const added = columns.length > 0 && nameAt < 0 ? ['name text', 'applied_at TEXT'] : [];
       const unnamed = [...recorded].filter(([, row]) => row.name === null);
@@ -74,7 +76,7 @@ export function namedLedger(table: string, files: readonly DrizzleFile[]): Ledge
         ),
         ...covered.map((one) => `INSERT INTO ${quoted} ${rowOf(one, 'NULL')}`),
       ];
-      return { ...file, upgrade };
+      return { files: pending, upgrade };
     },
     rowOf: (file) => rowOf(file, NOW),
   };

@@ -1,20 +1,28 @@
 /**
- * Applies the output of `drizzle-kit generate`, and maintains `__drizzle_migrations` as Drizzle's
+ * Reads the output of `drizzle-kit generate`, and maintains `__drizzle_migrations` as Drizzle's
  * own migrators do. The format of the files, not the installed drizzle-orm, selects the table's layout.
  */
-import { checkOptions, FENCED_OPTIONS } from '../../client/call-options.ts';
-import type { FencingOptions } from '../../client/contract.ts';
+import { checkOptions } from '../../client/call-options.ts';
 import { quotedName } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
-import { listFolder, readText } from '../local-files.ts';
-import { type DrizzleFile, namedLedger, timeInName, wholeSecond } from './drizzle-names.ts';
+import { foldersWith, isFile, readText } from '../local-files.ts';
+import {
+  type DrizzleFile,
+  type Layout,
+  namedLedger,
+  timeInName,
+  wholeSecond,
+} from './drizzle-names.ts';
 import {
   applyPending,
+  type Backlog,
   type Ledger,
+  MIGRATOR_OPTIONS,
   type Migrated,
   type MigrationClient,
-  sha256Of,
+  type MigratorOptions,
 } from './ledger.ts';
+import { sha256Of } from './records.ts';
 
 /** The contents of `meta/_journal.json`, which drizzle-kit wrote before 1.0. */
 interface Journal {
@@ -30,18 +38,23 @@ interface Journal {
  * Drizzle migrations: a directory, or the default export of drizzle-kit's `migrations.js` for
  * runtimes without a file system. `timeoutMs` applies to each file and defaults to 10 minutes, not counting long writes.
  */
-export type DrizzleMigrations = FencingOptions & {
+export type DrizzleMigrations = MigratorOptions & {
   readonly migrationsTable?: string | undefined;
 } & (
     | { readonly migrationsFolder: string }
     | { readonly journal?: Journal; readonly migrations: { readonly [key: string]: string } }
   );
 
-const OPTIONS = ['migrationsFolder', 'migrationsTable', 'journal', 'migrations', ...FENCED_OPTIONS];
-/** Ends a statement, even without a semicolon. */
-const BREAKPOINT = '--> statement-breakpoint';
-const JOURNAL = 'meta/_journal.json';
-const NAMED_FILE = /^([^/]+)\/migration\.sql$/;
+const OPTIONS = [
+  'migrationsFolder',
+  'migrationsTable',
+  'journal',
+  'migrations',
+  ...MIGRATOR_OPTIONS,
+];
+/** Ends a statement, even without a semicolon. Its line end is replaced with it, which keeps the line numbers. */
+const BREAKPOINT = /--> statement-breakpoint(?:\r?\n)?/g;
+export const JOURNAL = 'meta/_journal.json';
 
 /** The files in order. `hasJournal` is false for the format of drizzle-kit 1.0. */
 export interface Listing {
@@ -55,19 +68,32 @@ export async function applyDrizzle(
   listing: Listing,
   source: DrizzleMigrations,
 ): Promise<Migrated> {
+  return applyPending(client, await drizzleLedger(listing, source.migrationsTable), source);
+}
+
+/** `migrationsTable` is the user's option. */
+export async function drizzleLedger(
+  listing: Listing,
+  migrationsTable: string | undefined,
+): Promise<Ledger<DrizzleFile>> {
   const files = await Promise.all(
     listing.files.map(async (file) => ({ ...file, hash: await sha256Of(file.sql) })),
   );
-  const table = source.migrationsTable ?? '__drizzle_migrations';
-  const ledger = listing.hasJournal ? journalLedger(table, files) : namedLedger(table, files);
-  const statementsOf = (sql: string): string => sql.replaceAll(BREAKPOINT, '\n;');
-  return applyPending(client, { ...ledger, statementsOf }, source);
+  const table = migrationsTable ?? '__drizzle_migrations';
+  return {
+    tool: 'Drizzle',
+    files,
+    table,
+    isTableGiven: migrationsTable !== undefined,
+    ...(listing.hasJournal ? journalLedger(table, files) : namedLedger(table, files)),
+    statementsOf: (sql) => sql.replace(BREAKPOINT, '\n;'),
+  };
 }
 
 /** Lists the files. Throws `BAD_REQUEST` if `source` is not the output of drizzle-kit. */
 export function readDrizzle(source: DrizzleMigrations): Listing {
   checkOptions('migrate', source, OPTIONS);
-  if (source && 'migrationsFolder' in source) return readFolder(source.migrationsFolder);
+  if (source && 'migrationsFolder' in source) return readDrizzleFolder(source.migrationsFolder);
   const migrations = source?.migrations;
   // An array, Map or Promise has no names to list, and must not count as no migrations.
   if (Object.prototype.toString.call(migrations) !== '[object Object]') throw notDrizzle();
@@ -82,16 +108,19 @@ function notDrizzle(): QuorliteError {
   );
 }
 
-function readFolder(folder: string): Listing {
-  const paths = listFolder(folder);
-  const names = paths.flatMap((path) => NAMED_FILE.exec(path)?.[1] ?? []);
-  if (names.length === 0) {
-    const journal = readJournal(`${folder}/${JOURNAL}`);
-    return journalFiles(journal, (_, tag) => readText(`${folder}/${tag}.sql`));
-  }
-  if (paths.includes(JOURNAL))
+/** Throws `BAD_REQUEST` if the directory is not the output of drizzle-kit. */
+export function readDrizzleFolder(folder: string): Listing {
+  const names = foldersWith(folder, 'migration.sql');
+  const journal = `${folder}/${JOURNAL}`;
+  if (names.length > 0 && isFile(journal))
     throw badRequest(`${folder} has both ${JOURNAL} and NAME/migration.sql: run "drizzle-kit up"`);
-  return namedFiles(names, (name) => readText(`${folder}/${name}/migration.sql`));
+  const pathOf = (name: string): string =>
+    names.length > 0 ? `${folder}/${name}/migration.sql` : `${folder}/${name}.sql`;
+  const { hasJournal, files } =
+    names.length > 0
+      ? namedFiles(names, (name) => readText(pathOf(name)))
+      : journalFiles(readJournal(journal), (_, tag) => readText(pathOf(tag)));
+  return { hasJournal, files: files.map((file) => ({ ...file, path: pathOf(file.name) })) };
 }
 
 function namedFiles(names: string[], read: (name: string) => unknown): Listing {
@@ -132,14 +161,13 @@ function readJournal(path: string): Journal {
 }
 
 /** The table of Drizzle before 1.0. */
-function journalLedger(table: string, files: readonly DrizzleFile[]): Ledger<DrizzleFile> {
+function journalLedger(table: string, files: readonly DrizzleFile[]): Layout {
   return {
-    table,
     definition: 'id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric',
     selected: 'created_at, hash',
-    next(rows) {
+    backlog(rows) {
       const recorded = rows.map(([when, hash]) => ({ when: Number(when), hash: String(hash) }));
-      return nextFile(files, recorded, table);
+      return backlogOf(files, recorded, table);
     },
     rowOf: ({ when, hash }) => `(hash, created_at) VALUES ('${hash}', ${when})`,
   };
@@ -154,27 +182,29 @@ interface Recorded {
 }
 
 /**
- * The first file without a row. Throws `MIGRATION_MISMATCH` if such a file is out of order: Drizzle's own migrators skip
+ * The files without a row. It is a problem if such a file is out of order: Drizzle's own migrators skip
  * it, so its changes may have been made by hand since.
  */
-function nextFile(
+function backlogOf(
   files: readonly DrizzleFile[],
   rows: readonly Recorded[],
   table: string,
-): DrizzleFile | undefined {
+): Backlog<DrizzleFile> {
   const recorded = matchRows(files, rows);
   const newest = rows.reduce((most, { when }) => Math.max(most, when), -Infinity);
   const first = recorded.findIndex(Boolean);
   const last = recorded.findLastIndex(Boolean);
   // A row that was inserted by hand is a baseline: it covers all older files before its own.
   const baseline = first >= 0 && recorded[first]!.hash !== files[first]!.hash ? files[first] : null;
-  let next: DrizzleFile | undefined;
+  const pending: DrizzleFile[] = [];
+  let problem: QuorliteError | undefined;
   for (const [i, file] of files.entries()) {
     if (recorded[i] || (baseline && i < first && file.when < baseline.when)) continue;
-    if (file.when <= newest && (last < 0 || i < last)) throw outOfOrder(file, files[last], table);
-    next ??= file;
+    if (file.when <= newest && (last < 0 || i < last))
+      problem ??= outOfOrder(file, files[last], table);
+    pending.push(file);
   }
-  return next;
+  return { files: pending, problem };
 }
 
 /**

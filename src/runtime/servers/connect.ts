@@ -37,14 +37,21 @@ export function connect<S extends SharingDefinition = SharingDefinition>(
   provideFileImporter();
   const { tls, ...given } = { ...options, webSocket: options?.webSocket ?? findWebSocket() };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
-  const client = remoteClient(urls, given, (reached) => {
-    if (trust === null) return openWithSharedLogins(reached);
-    return new DeferredDispatcher(async () => {
-      const { secureRuntime } = await import('../tls/client.ts');
-      return openWithSharedLogins(reached, await secureRuntime(trust, options));
+  function open(migration: ConnectOptions['migration']): Client {
+    return remoteClient(urls, { ...given, migration }, (reached) => {
+      if (trust === null) return openWithSharedLogins(reached);
+      return new DeferredDispatcher(async () => {
+        const { secureRuntime } = await import('../tls/client.ts');
+        return openWithSharedLogins(reached, await secureRuntime(trust, options));
+      });
     });
-  });
-  return withMigrationFolders(client) as Client<S>;
+  }
+  function openUnrestricted(): { client: Client; close(): Promise<void> } {
+    const client = open(undefined);
+    return { client, close: () => client.close() };
+  }
+  const unrestricted = given.migration === undefined ? undefined : openUnrestricted;
+  return withMigrationFolders(open(given.migration), unrestricted) as Client<S>;
 }
 
 /** Replaces the `tls` option with a `fetch` that applies it. */

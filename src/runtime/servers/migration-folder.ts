@@ -1,29 +1,139 @@
 /** Migrations from a directory of SQL files. */
 
 import { createHash } from 'node:crypto';
-import { callOptionsIn } from '../../client/call-options.ts';
-import type { CallOptions, Client, FencingOptions } from '../../client/contract.ts';
+import { callOptionsIn, checkOptions } from '../../client/call-options.ts';
+import type {
+  CallOptions,
+  Client,
+  FencingOptions,
+  MigrateOptions,
+  MigrateResult,
+} from '../../client/contract.ts';
+import { findDroppedTriggers, mayDropTable, scriptsOf } from '../../sql/dropped-triggers.ts';
+import {
+  checkMigrationDialect,
+  translateMigration,
+  withDialectAdvice,
+} from '../../sql/migration-dialect.ts';
+import { BASELINE } from '../../sql/migration-sections.ts';
 import { beginOfStatement } from '../../state-machine/database/sql-text.ts';
 import { countLineEnds } from '../../util/decode-text.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import { lookalikeAt } from '../../util/lookalikes.ts';
 import type { Migration } from '../../wire/operation.ts';
-import { type MigrationFile, readMigrations } from './read-migrations.ts';
+import {
+  applyPending,
+  type Ledger,
+  MIGRATOR_OPTIONS,
+  type MigratorOptions,
+  readTriggers,
+  type Selection,
+} from '../migrators/ledger.ts';
+import { appliedText } from '../migrators/records.ts';
+import { historyOf, type OwnHistory, readFolder } from './folder-format.ts';
+import type { MigrationFile } from './read-migrations.ts';
 
-/** Extends the client's `migrate` to accept a directory path. */
-export function withMigrationFolders(client: Client): Client {
+const OPTIONS = ['migrationsTable', 'migrationsPattern', ...MIGRATOR_OPTIONS];
+
+/** Opens a client of the same database for one call. */
+type Opener = () => { readonly client: Client; close(): Promise<void> };
+
+/**
+ * Extends the client's `migrate` to accept a directory path. That begins with reads, so a client whose reads wait for a
+ * migration needs `openUnrestricted`.
+ */
+export function withMigrationFolders(client: Client, openUnrestricted?: Opener): Client {
   return {
     ...client,
-    database: (name) => withMigrationFolders(client.database(name)),
-    migrate: async (migrations, options) => {
+    database: (name) =>
+      withMigrationFolders(
+        client.database(name),
+        openUnrestricted && within(openUnrestricted, name),
+      ),
+    async migrate(migrations, options) {
       if (typeof migrations !== 'string') return client.migrate(migrations, options);
-      return migrateFiles(client, await readMigrations(migrations), options);
+      const other = openUnrestricted?.();
+      // The writes keep their order in the caller's session.
+      const both = other ? { ...client, queryRaw: other.client.queryRaw } : client;
+      return migrateFolder(both, migrations, options).finally(() => other?.close());
     },
   };
 }
 
-/** Applies migration files. Errors name the file and line. */
-export async function migrateFiles(
+function within(open: Opener, database: string): Opener {
+  return () => {
+    const { client, close } = open();
+    return { client: client.database(database), close };
+  };
+}
+
+async function migrateFolder(
+  client: Client,
+  path: string,
+  options: MigrateOptions | undefined,
+): Promise<MigrateResult> {
+  checkOptions('migrate', options, OPTIONS);
+  checkMigrationDialect(options?.dialect);
+  const folder = await readFolder(path, options ?? {});
+  const reads = callOptionsIn(options);
+  const history = await historyOf(folder, client, reads);
+  const given = { ...reads, lock: options?.lock, dialect: options?.dialect };
+  return history.ledger
+    ? migrateLedger(client, history.ledger, given)
+    : migrateOwn(client, history, given);
+}
+
+/** The number at the start of each file's name, or else its position from 1. */
+export function numbersOf({ files }: Ledger): Map<string, number> {
+  return new Map(files.map(({ name }, at) => [name, Number(/^\d{1,15}/.exec(name) ?? at + 1)]));
+}
+
+/** Applies the files of another tool, with the result of `db.migrate`. */
+export async function migrateLedger(
+  client: Client,
+  ledger: Ledger,
+  options: MigratorOptions,
+  selection: Selection = {},
+): Promise<MigrateResult> {
+  const { applied, ...reports } = await applyPending(client, ledger, options, selection);
+  const numbers = numbersOf(ledger);
+  const last = ledger.files.findLast(({ name }) => selection.only?.has(name) ?? true);
+  return {
+    applied: applied.map((name) => ({ id: numbers.get(name)!, name })),
+    current: last ? numbers.get(last.name)! : 0,
+    ...reports,
+  };
+}
+
+/** Applies files named `NUMBER_NAME.sql`. The cluster checks that the applied ones among them are unchanged. */
+export async function migrateOwn(
+  client: Client,
+  { files, applied }: OwnHistory,
+  { dialect, ...options }: MigratorOptions,
+  isBaseline: boolean = false,
+): Promise<MigrateResult> {
+  if (isBaseline)
+    return migrateFiles(
+      client,
+      files.map((one) => ({ ...one, sql: BASELINE + one.sql })),
+      options,
+    );
+  const hashes = new Map(applied.map(({ id, hash }) => [id, hash]));
+  const sent = files.map((file) => {
+    const hash = hashes.get(file.id);
+    const sql = hash ? appliedText(file.sql, hash) : translateMigration(file.sql, dialect);
+    return { ...file, sql: sql ?? file.sql };
+  });
+  const mayDrop = sent.some(({ id, sql }) => !hashes.has(id) && mayDropTable(sql));
+  const triggers = mayDrop ? await readTriggers(client, callOptionsIn(options)) : [];
+  const { droppedTriggers: _, ...result } = await migrateFiles(client, sent, options);
+  const ran = sent.filter(({ id }) => result.applied.some((one) => one.id === id));
+  const droppedTriggers = findDroppedTriggers(triggers, scriptsOf(ran));
+  return droppedTriggers.length > 0 ? { ...result, droppedTriggers } : result;
+}
+
+/** Errors name the file and line. */
+async function migrateFiles(
   client: Client,
   files: readonly MigrationFile[],
   options: FencingOptions | undefined,
@@ -93,7 +203,7 @@ function withFileAndLine(error: unknown, files: readonly MigrationFile[]): unkno
   );
   const hint = hints.length > 0 ? hints.join('; ') : undefined;
   return amendError(error, {
-    message: `${file.path}${line}: ${error.message}`,
+    message: `${file.path}${line}: ${withDialectAdvice(error.message, 'sqlite')}`,
     hint,
     cause: error,
   });

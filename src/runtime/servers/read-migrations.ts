@@ -6,11 +6,11 @@ import { getBOMEncoding } from '@exodus/bytes/encoding-browser.js';
 import { decodeText } from '../../util/decode-text.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { Migration } from '../../wire/operation.ts';
+import { OWN_FILE_NAME } from '../migrators/records.ts';
+import { DOWN_FILE } from '../migrators/wrangler-folder.ts';
 import { whyUnreadable } from './text-file.ts';
 import { readdir } from './unhooked-fs.ts';
 
-/** `0001_create_users.sql`: number and name. */
-const FILE_NAME = /^(\d{1,15})[_-](.+)\.sql$/i;
 /** Typical misnamings by editors: `1_users.sql.txt`, `1_users.txt`, `1_users.sql~`. */
 const MISNAMED = /^(\d{1,15})[_-].*\.(txt|\w*sql\b.*)$/i;
 /** Other tools' migrations: `20260131120000_init/`, `001_users.js`. */
@@ -18,6 +18,20 @@ const NUMBERED = /^\d+[_-]/;
 
 export interface MigrationFile extends Migration {
   readonly path: string;
+  readonly fileName: string;
+}
+
+/** Throws `BAD_REQUEST` if the directory cannot be read. */
+export function namesIn(folder: string): Promise<string[]> {
+  return readdir(folder).catch(unreadable(folder, 'folder'));
+}
+
+function unreadable(path: string, kind: 'file' | 'folder'): (cause: unknown) => never {
+  return (cause) => {
+    throw new QuorliteError('BAD_REQUEST', `${path}: ${whyUnreadable(cause, path, kind)}`, {
+      cause,
+    });
+  };
 }
 
 /**
@@ -26,20 +40,19 @@ export interface MigrationFile extends Migration {
  * migration, or only migrations in another tool's format. A misnamed file is ignored as a copy if a valid one has its number.
  */
 export async function readMigrations(folder: string): Promise<MigrationFile[]> {
-  function unreadable(path: string, kind: 'file' | 'folder'): (cause: unknown) => never {
-    return (cause) => {
-      throw new QuorliteError('BAD_REQUEST', `${path}: ${whyUnreadable(cause, path, kind)}`, {
-        cause,
-      });
-    };
-  }
-  const names = await readdir(folder).catch(unreadable(folder, 'folder'));
+  const names = await namesIn(folder);
   const files = new Map<number, MigrationFile>();
   for (const file of names.filter((name) => /^[^.].*\.sql$/i.test(name)).sort()) {
     const path = join(folder, file);
-    const [, number, name] = FILE_NAME.exec(file) ?? [];
+    const [, number, name] = OWN_FILE_NAME.exec(file) ?? [];
     if (number === undefined || name === undefined) {
       throw badRequest(`${path} is not named NUMBER_NAME.sql`);
+    }
+    if (DOWN_FILE.test(file)) {
+      throw badRequest(
+        `the migrations in ${folder} are ambiguous: ${file} seems to undo a migration`,
+        "nothing was applied; move it to another directory, or select Wrangler's files with migrationsPattern or --pattern, such as '*.up.sql'",
+      );
     }
     const id = Number(number);
     const other = files.get(id);
@@ -47,7 +60,7 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
       throw badRequest(`${other.path} and ${path} have the same number`);
     }
     const sql = sqlOf(await readFile(path).catch(unreadable(path, 'file')), path);
-    files.set(id, { id, name, sql, path });
+    files.set(id, { id, name, sql, path, fileName: file });
   }
   for (const file of names) {
     const number = MISNAMED.exec(file)?.[1];
@@ -61,7 +74,7 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
   if (foreign) {
     throw badRequest(
       `${folder} has no file named NUMBER_NAME.sql, and ${foreign} is in another format`,
-      "apply it with its own tool, or with migrate() of 'quorlite/drizzle' or 'quorlite/prisma'",
+      'apply it with its own tool',
     );
   }
   return [...files.values()];

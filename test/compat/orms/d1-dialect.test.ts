@@ -228,7 +228,7 @@ test('migrations can have what Wrangler accepts', async () => {
     'ALTER TABLE t ADD later; PRAGMA optimize; PRAGMA defer_foreign_keys = on',
   ];
   const migrations = files.map((sql, n) => ({ name: `${n}.sql`, sql }));
-  await expect(migrate(db, { migrations })).rejects.toMatchObject({ code: 'SQL_NOT_ALLOWED' });
+  await expect(migrate(db, { migrations })).rejects.toThrow("dialect: 'd1'");
   expect((await migrate(db, { migrations, ...D1 })).applied).toHaveLength(4);
   await db.execute('INSERT INTO t DEFAULT VALUES');
   expect(await db.query(ROWS)).toHaveLength(3);

@@ -279,6 +279,8 @@ test('migrations and transactions stay in a named database', async () => {
     await add(db, 'main');
   });
   expect([await names(shop), await names()]).toEqual([['shop'], ['main']]);
+  await project.client.database('shop').migrate([{ id: 1, name: 'own', sql: 'SELECT 1' }]);
+  expect((await shop.introspection.getTables()).map(({ name }) => name)).toEqual(['users']);
 });
 
 test('a transaction whose leader dies writes nothing, even if it is used afterwards', async () => {

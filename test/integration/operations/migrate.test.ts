@@ -2,6 +2,7 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { migrate as migrateDrizzle } from '../../../src/features/compat/adapters/drizzle/migrator.ts';
 import { run, runHere } from '../../support/cli.ts';
 import { openTestConnection } from '../../support/driver-files.ts';
 import { clientOf, clusterOf } from './kit.ts';
@@ -97,3 +98,44 @@ test('a dry run copies a database with a table that only the drivers can use', a
   write('0001_index.sql', 'CREATE INDEX one ON users (email);');
   expect((await check()).stdout).toContain('the dry run succeeded');
 }, 60_000);
+
+test("every command reads drizzle-kit's directory by its rules, and reports dropped triggers", async () => {
+  const { cluster, dir, db, migrate, write, check, states } = await project();
+  const files = {
+    '0000_init': 'CREATE TABLE t (a)',
+    '0001_fill': 'INSERT INTO t SELECT "x"',
+    '0002_rebuild': 'CREATE TABLE n AS SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t',
+  };
+  const entries = Object.keys(files).map((tag, idx) => ({ idx, tag, when: 1e12 + idx }));
+  mkdirSync(join(dir, 'meta'));
+  write('meta/_journal.json', JSON.stringify({ entries }));
+  for (const [tag, sql] of Object.entries(files)) write(`${tag}.sql`, sql);
+  write('0003_not_in_the_journal.sql', 'DROP TABLE t');
+  await db.batch('CREATE TABLE t (a); CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END');
+
+  expect((await runHere(['migrate', 'new', 'x', '--dir', dir])).stderr).toContain('drizzle-kit');
+  expect((await migrate('baseline', '--to', '0')).stdout).toContain('recorded 0 0000_init');
+  expect(await states()).toEqual(['applied', 'pending', 'pending']);
+  expect((await migrate('up', '--rehearse')).stderr).toMatch(/fill.sql:1.*--dialect sqlite/);
+  const dialect = ['--dialect', 'sqlite'];
+  const reported = { code: 0, stderr: expect.stringContaining('r on t') };
+  expect(await check(...dialect)).toMatchObject(reported);
+  expect(await migrate('up', '--rehearse', ...dialect)).toMatchObject(reported);
+  expect(await migrate('up', '--rehearse', '--prefix', '*', ...dialect)).toMatchObject(reported);
+  expect((await migrate('up', '--to', '1', ...dialect)).stdout).toContain('at migration 1');
+  const many = await migrate('status', '--prefix', '*', '--json');
+  expect(JSON.parse(many.stdout).databases).toMatchObject([{ current: 1, pending: [2] }]);
+  expect(await migrate('up')).toMatchObject(reported);
+  expect(await migrateDrizzle({ $client: db }, { migrationsFolder: dir })).toEqual({ applied: [] });
+  expect(await db.queryColumn('SELECT a FROM t')).toEqual(['x']);
+
+  // The reads of this client wait for the migration that it applies.
+  write(
+    'meta/_journal.json',
+    JSON.stringify({ entries: [...entries, { idx: 3, tag: '0003_last', when: 2e12 }] }),
+  );
+  write('0003_last.sql', 'DELETE FROM t');
+  const waiting = clientOf(cluster.urls, { migration: '0003_last' });
+  expect(await waiting.migrate(dir)).toMatchObject({ current: 3 });
+  expect(await waiting.query('SELECT * FROM t')).toEqual([]);
+}, 90_000);

@@ -18,6 +18,7 @@ import type { Deadline } from '../../../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { Column, StatementResult } from '../../../wire/result.ts';
 import type { SqlValue } from '../../../wire/value.ts';
+import { hideInternalTables } from './internal-tables.ts';
 import type { Stmt } from './requests.ts';
 import { HRANA_ENCODING, HRANA_ROWS, type StepOutcome } from './results.ts';
 
@@ -168,6 +169,6 @@ export class Executor {
   }
 
   #query({ sql, params }: Bound, consistency: Consistency = 'linearizable'): QueryRequest {
-    return { sql, params, consistency, ...this.timeout() };
+    return { sql: hideInternalTables(sql), params, consistency, ...this.timeout() };
   }
 }

@@ -1,14 +1,15 @@
 import { expect, test } from 'vitest';
 import { QuorliteError } from '../../../util/error.ts';
+import { comparerOf } from './compare.ts';
 import { migrateMany } from './many.ts';
 import type { Cluster } from './rehearse.ts';
 
 test('a database is tried again if the read of its history outlasts a short attempt', async () => {
   let reads = 0;
   const database = {
-    async query() {
+    async queryRaw() {
       if (++reads === 1) throw new QuorliteError('SQL_TIMEOUT', 'the statement did not finish');
-      return [];
+      return { rows: [], columns: [] };
     },
     async close() {},
   };
@@ -21,7 +22,7 @@ test('a database is tried again if the read of its history outlasts a short atte
   const options = { timeoutMs: 60_000, signal: new AbortController().signal };
   await migrateMany(cluster, {
     prefix: 'u-',
-    files: [],
+    compare: comparerOf({ own: [], ledger: null }, {}),
     concurrency: 1,
     isRehearsal: false,
     options,

@@ -1,11 +1,10 @@
 /**
  * `quorlite migrate up --prefix`: migrates many databases. The only record of progress is each database's own
- * `quorlite_migrations`, so repeating an attempt or the whole command is safe.
+ * table of migrations, so repeating an attempt or the whole command is safe.
  */
 import { setTimeout } from 'node:timers/promises';
-import type { CallOptions, Invalidated } from '../../../client/contract.ts';
-import { migrateFiles } from '../../../runtime/servers/migration-folder.ts';
-import type { MigrationFile } from '../../../runtime/servers/read-migrations.ts';
+import type { CallOptions, Invalidated, MigrateResult } from '../../../client/contract.ts';
+import { type DroppedTrigger, describeDroppedTriggers } from '../../../sql/dropped-triggers.ts';
 import { oneLine } from '../../../util/control-characters.ts';
 import { restarting } from '../../../util/deadline.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../../util/error.ts';
@@ -13,7 +12,7 @@ import { REHEARSAL_PREFIX } from '../../../wire/databases.ts';
 import { ExitCode } from '../command.ts';
 import { describeError } from '../errors.ts';
 import { counted } from '../shell/tally.ts';
-import { compare, pendingOf, perHistory, readApplied } from './compare.ts';
+import { type Comparer, pendingOf } from './compare.ts';
 import { type Cluster, rehearse } from './rehearse.ts';
 import { describeInvalidated } from './sharing.ts';
 
@@ -24,7 +23,7 @@ const PROGRESS_MS = 2000;
 
 export interface Plan {
   readonly prefix: string;
-  readonly files: readonly MigrationFile[];
+  readonly compare: Comparer;
   readonly concurrency: number;
   readonly isRehearsal: boolean;
   /** Options of a database's last attempt. */
@@ -60,10 +59,7 @@ class Rollout {
   readonly #counts = { migrated: 0, upToDate: 0, deleted: 0 };
   readonly #failed: { readonly database: string; readonly error: object }[] = [];
   readonly #invalidated: (Invalidated & { readonly database: string })[] = [];
-  readonly #pendingAfter = perHistory((applied) => {
-    const { files } = this.#plan;
-    return pendingOf({ files, compared: compare(files, applied) });
-  });
+  readonly #droppedTriggers: (DroppedTrigger & { readonly database: string })[] = [];
   /** Set when the cluster itself is unavailable or rejects the token. It stops the run. */
   #fatal: QuorliteError | null = null;
 
@@ -91,8 +87,18 @@ class Rollout {
     const [databases, failed, remaining] = [this.#total, this.#failed, this.#remaining];
     const isComplete = failed.length + remaining === 0;
     const sharing = this.#invalidated.length > 0 && { invalidated: this.#invalidated };
+    const triggers = this.#droppedTriggers.length > 0 && { droppedTriggers: this.#droppedTriggers };
     output.result(
-      { databases, ...this.#counts, failed, ...sharing, remaining, rehearsal: isRehearsal, ms },
+      {
+        databases,
+        ...this.#counts,
+        failed,
+        ...sharing,
+        ...triggers,
+        remaining,
+        rehearsal: isRehearsal,
+        ms,
+      },
       () => {
         if (databases === 0) return output.line(`no database has the prefix "${prefix}"`);
         output.line(`${this.#text()} (${ms} ms)`);
@@ -144,25 +150,31 @@ class Rollout {
   }
 
   async #attempt(task: Task): Promise<void> {
-    const { options: last, isRehearsal } = this.#plan;
+    const { options: last, isRehearsal, compare } = this.#plan;
     const options = this.#isLastAttempt(task) ? last : { ...last, ...restarting(task.timeoutMs) };
     const client = this.#cluster.client.database(task.database);
     try {
-      const pending = this.#pendingAfter(await readApplied(client, options).catch(asRetryable));
-      if (pending.length === 0) return;
+      const comparison = await compare(client, options).catch(asRetryable);
+      if (pendingOf(comparison).length === 0) return;
       task.hadPending = true;
-      if (isRehearsal) await rehearse(this.#cluster, task.database, pending, options);
-      else this.#report(task, (await migrateFiles(client, pending, options)).invalidated);
+      const result = isRehearsal
+        ? await rehearse(this.#cluster, task.database, comparison, options)
+        : await comparison.apply(client, options);
+      this.#report(task, result);
     } finally {
       await client.close();
     }
   }
 
-  #report({ database }: Task, invalidated: Invalidated | undefined): void {
-    if (invalidated === undefined) return;
+  #report({ database }: Task, { invalidated, droppedTriggers }: Partial<MigrateResult>): void {
     const { output } = this.#cluster;
-    this.#invalidated.push({ database, ...invalidated });
-    if (!output.json) output.note(`${database}: ${describeInvalidated(invalidated)}`, 'warn');
+    if (invalidated) this.#invalidated.push({ database, ...invalidated });
+    for (const trigger of droppedTriggers ?? [])
+      this.#droppedTriggers.push({ database, ...trigger });
+    if (output.json) return;
+    if (invalidated) output.note(`${database}: ${describeInvalidated(invalidated)}`, 'warn');
+    if (droppedTriggers)
+      output.note(`${database}: ${oneLine(describeDroppedTriggers(droppedTriggers))}`, 'warn');
   }
 
   async #recover(task: Task, error: QuorliteError): Promise<void> {

@@ -2,17 +2,17 @@
 
 import { mkdtempSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import type { CallOptions, Client } from '../../../client/contract.ts';
 import { removeEntry } from '../../../runtime/servers/directory-entries.ts';
 import { generateEncryptionKey } from '../../../runtime/servers/encryption.ts';
-import { migrateFiles } from '../../../runtime/servers/migration-folder.ts';
+import { readFolder } from '../../../runtime/servers/folder-format.ts';
 import { ProcessLog } from '../../../runtime/servers/process-log.ts';
-import { type MigrationFile, readMigrations } from '../../../runtime/servers/read-migrations.ts';
 import { loadStartNode } from '../../../runtime/servers/select-runtime.ts';
 import { temporaryDirectory } from '../../../runtime/servers/system.ts';
 import { whyUnreadable } from '../../../runtime/servers/text-file.ts';
-import { BASELINE } from '../../../sql/migration-sections.ts';
+import { describeDroppedTriggers } from '../../../sql/dropped-triggers.ts';
+import { MIGRATION_DIALECTS, type MigrationDialect } from '../../../sql/migration-dialect.ts';
 import { SETTINGS } from '../../../state-machine/settings/settings.ts';
 import { oneLine } from '../../../util/control-characters.ts';
 import { type Deadline, deadlineOf, resolveDeadline } from '../../../util/deadline.ts';
@@ -38,16 +38,9 @@ import { interruptibly } from '../stop-request.ts';
 import { selectedDatabase } from '../survey/node-request.ts';
 import { printTable } from '../table.ts';
 import { refuseFlags, UsageError } from '../usage.ts';
-import {
-  type Compared,
-  type Comparison,
-  compare,
-  pendingOf,
-  problemsOf,
-  readApplied,
-} from './compare.ts';
+import { type Comparer, type Comparison, comparerOf, pendingOf, type Scope } from './compare.ts';
 import { migrateMany } from './many.ts';
-import { type Cluster, rehearse, sweepForks } from './rehearse.ts';
+import { type Cluster, type Rehearsed, rehearse, sweepForks } from './rehearse.ts';
 import { describeInvalidated, requireValidSharing } from './sharing.ts';
 import { statusOfMany } from './status-many.ts';
 
@@ -61,12 +54,24 @@ const FOLDER: FlagSpecs = {
   dir: {
     type: 'text',
     placeholder: 'DIR',
-    help: 'Directory of the NUMBER_NAME.sql files',
+    help: 'Directory of the migrations: NUMBER_NAME.sql, or those of Drizzle, Prisma or Wrangler',
     defaultText: DEFAULT_FOLDER,
   },
 };
 const FLAGS: FlagSpecs = {
   ...FOLDER,
+  table: {
+    type: 'text',
+    placeholder: 'NAME',
+    help: 'Table in which Drizzle or Wrangler records the applied files',
+    defaultText: 'that of the tool',
+  },
+  pattern: {
+    type: 'text',
+    placeholder: 'GLOB',
+    help: "Wrangler's files, relative to the directory",
+    defaultText: 'migrations_pattern',
+  },
   ...DATABASE_FLAGS,
   timeout: {
     ...DATABASE_FLAGS['timeout']!,
@@ -74,6 +79,20 @@ const FLAGS: FlagSpecs = {
   },
 };
 const TO: FlagSpecs = { to: { type: 'integer', help: 'Number of the last migration to include' } };
+
+const DIALECT: FlagSpecs = {
+  dialect: {
+    type: 'text',
+    choices: MIGRATION_DIALECTS,
+    help: 'SQL dialect of the files; sqlite and d1 accept double-quoted strings',
+    defaultText: 'quorlite',
+  },
+};
+const CREATES_FILES = {
+  Drizzle: 'npx drizzle-kit generate',
+  Prisma: 'npx prisma migrate dev',
+  Wrangler: 'npx wrangler d1 migrations create',
+};
 
 const COMMANDS: readonly Command[] = [
   {
@@ -107,7 +126,7 @@ const COMMANDS: readonly Command[] = [
     run(invocation) {
       const prefix = invocation.flags.text('prefix');
       return prefix === undefined
-        ? atCluster(invocation, status, null)
+        ? atCluster(invocation, status, {})
         : statusMany(invocation, prefix);
     },
   },
@@ -118,6 +137,7 @@ const COMMANDS: readonly Command[] = [
     flags: {
       ...FLAGS,
       ...TO,
+      ...DIALECT,
       empty: {
         type: 'boolean',
         help: 'Run all migrations on an empty temporary database; needs no cluster',
@@ -130,8 +150,8 @@ const COMMANDS: readonly Command[] = [
       if (invocation.positionals.length > 0)
         throw new UsageError('--empty uses no cluster and cannot be combined with a URL');
       refuseFlags(invocation.flags, ['database', 'token', 'tls'], 'with --empty');
-      const files = await filesOf(invocation);
-      return check({ ...invocation, files, compared: compare(files, []) }, null);
+      const compare = await comparerFor(invocation, scopeOf(invocation));
+      return check({ ...invocation, ...(await compare(null, {})) }, null);
     },
   },
   {
@@ -141,6 +161,7 @@ const COMMANDS: readonly Command[] = [
     flags: {
       ...FLAGS,
       ...TO,
+      ...DIALECT,
       rehearse: {
         type: 'boolean',
         help: 'Run them on a temporary fork instead, and report the duration; needs admin rights',
@@ -176,8 +197,11 @@ With --rehearse or --prefix, the word "up" is optional.`,
     details: `Use this for a database that already has the schema, for example after an import. Requires --to. ${URL_DETAILS}`,
     examples: ['quorlite migrate baseline --to 3'],
     async run(invocation) {
-      if (invocation.flags.integer('to') !== undefined) return atCluster(invocation, baseline);
-      throw new UsageError('--to is missing', 'quorlite migrate baseline --to N');
+      const to = invocation.flags.integer('to');
+      if (to === undefined)
+        throw new UsageError('--to is missing', 'quorlite migrate baseline --to N');
+      const scope = { to, isBaseline: true };
+      return atCluster(invocation, (job, client) => send(job, client, 'recorded'), scope);
     },
   },
 ];
@@ -190,27 +214,30 @@ export const migrateCommand: Definition = {
 
 type Job = Invocation & Comparison;
 
-async function filesOf(
-  { flags }: Invocation,
-  to: number | null = flags.integer('to') ?? null,
-): Promise<MigrationFile[]> {
-  const folder = flags.text('dir') ?? DEFAULT_FOLDER;
-  const files = await readMigrations(folder);
-  if (to === null) return files;
-  if (files.some(({ id }) => id === to)) return files.filter(({ id }) => id <= to);
-  throw new UsageError(`${folder} has no migration numbered ${to}`);
+/** The flags of the commands that run files. */
+function scopeOf({ flags }: Invocation): Scope {
+  const dialect = flags.text('dialect') as MigrationDialect | undefined;
+  return { to: flags.integer('to'), dialect };
+}
+
+async function comparerFor({ flags }: Invocation, scope: Scope): Promise<Comparer> {
+  const folder = await readFolder(flags.text('dir') ?? DEFAULT_FOLDER, {
+    migrationsTable: flags.text('table'),
+    migrationsPattern: flags.text('pattern'),
+  });
+  return comparerOf(folder, scope);
 }
 
 async function atCluster(
   invocation: Invocation,
   run: (job: Job, client: Client, target: Target) => Promise<number | void>,
-  to?: null,
+  scope: Scope = scopeOf(invocation),
 ): Promise<number | void> {
   const target = databaseTargetOf(invocation, invocation.positionals);
-  const files = await filesOf(invocation, to);
+  const compare = await comparerFor(invocation, scope);
   return withClient(target, async (client) => {
-    const compared = compare(files, await readApplied(client, deadlineOf(target)));
-    return run({ ...invocation, files, compared }, client, target);
+    const comparison = await compare(client, deadlineOf(target));
+    return run({ ...invocation, ...comparison }, client, target);
   });
 }
 
@@ -234,15 +261,16 @@ async function rehearseOne(job: Job, client: Client, target: Target): Promise<nu
   const { output } = job;
   const database = target.database ?? MAIN;
   const cluster = clusterOf(job, client, target);
-  const files = pendingOf(job);
+  const pending = pendingOf(job);
   await sweepForks(cluster);
   return interruptibly(output, async (signal) => {
     const options = { ...callOptions(job), signal };
-    const ms = files.length > 0 ? await rehearse(cluster, database, files, options) : 0;
-    const text = `${files.length} pending; the rehearsal on a fork of ${database} succeeded in ${ms} ms`;
-    output.result({ database, pending: files.map(({ id, name }) => ({ id, name })), ms }, () =>
-      output.line(files.length > 0 ? text : 'no pending migrations'),
-    );
+    const result = pending.length > 0 ? await rehearse(cluster, database, job, options) : { ms: 0 };
+    const text = `${pending.length} pending; the rehearsal on a fork of ${database} succeeded in ${result.ms} ms`;
+    output.result({ database, pending, ...result }, () => {
+      output.line(pending.length > 0 ? text : 'no pending migrations');
+      warnOfTriggers(job, result);
+    });
   });
 }
 
@@ -263,9 +291,9 @@ function selectionOf(invocation: Invocation, pattern: string): { target: Target;
 
 async function statusMany(invocation: Invocation, pattern: string): Promise<number> {
   const { target, prefix } = selectionOf(invocation, pattern);
-  const files = await filesOf(invocation, null);
+  const compare = await comparerFor(invocation, {});
   return withClient(withoutDatabase(target), (client) =>
-    statusOfMany(clusterOf(invocation, client, target), prefix, files, CONCURRENCY),
+    statusOfMany(clusterOf(invocation, client, target), prefix, compare, CONCURRENCY),
   );
 }
 
@@ -277,7 +305,7 @@ async function upMany(invocation: Invocation, pattern: string): Promise<number |
     throw new UsageError(`--concurrency must be from 1 to ${MAX_CONCURRENCY}`);
   const plan = {
     prefix,
-    files: await filesOf(invocation),
+    compare: await comparerFor(invocation, scopeOf(invocation)),
     concurrency,
     isRehearsal: flags.on('rehearse'),
   };
@@ -295,9 +323,8 @@ function clusterOf({ output }: Invocation, client: Client, target: Target): Clus
 }
 
 async function status(job: Job): Promise<number> {
-  const { compared, output } = job;
-  const problems = problemsOf(job.files, compared);
-  output.result({ migrations: compared, problems }, () => {
+  const { record, compared, problems, output } = job;
+  output.result({ ...record, migrations: compared, problems }, () => {
     const rows = compared.map(({ id, name, state, appliedAt }) => [
       String(id),
       oneLine(name),
@@ -305,6 +332,8 @@ async function status(job: Job): Promise<number> {
       appliedAt ?? '',
     ]);
     printTable(output, ['id', 'name', 'state', 'applied at'], rows);
+    if (record.tool !== 'Quorlite')
+      output.line(`${record.tool}'s migrations, recorded in ${oneLine(record.table)}`);
     for (const problem of problems) output.line(output.paint('bad', oneLine(problem)));
   });
   return problems.length > 0 ? ExitCode.failed : ExitCode.ok;
@@ -314,32 +343,30 @@ async function check(job: Job, client: Client | null, target?: Target): Promise<
   const pending = pendingOf(job);
   if (client !== null && pending.length === 0) await requireValidSharing(client, callOptions(job));
   const name = target ? await selectedDatabase(target) : MAIN;
-  const ms = pending.length > 0 ? await dryRun(pending, client, name, callOptions(job)) : 0;
+  const result = pending.length > 0 ? await dryRun(job, client, name, callOptions(job)) : { ms: 0 };
   const text =
     pending.length > 0
-      ? `${pending.length} pending; the dry run succeeded in ${ms} ms`
+      ? `${pending.length} pending; the dry run succeeded in ${result.ms} ms`
       : 'no pending migrations';
-  job.output.result({ pending: pending.map(({ id, name }) => ({ id, name })), ms }, () =>
-    job.output.line(text),
-  );
+  job.output.result({ pending, ...result }, () => {
+    job.output.line(text);
+    warnOfTriggers(job, result);
+  });
 }
 
-async function baseline(job: Job, client: Client): Promise<void> {
-  const files = job.files.map((file) => ({ ...file, sql: BASELINE + file.sql }));
-  // Directives do not matter in a file that does not run.
-  const compared = job.compared.map(
-    (one): Compared => (one.state === 'invalid' ? { ...one, state: 'pending' } : one),
-  );
-  return send({ ...job, files, compared }, client, 'recorded');
+function warnOfTriggers({ output }: Job, { droppedTriggers }: Omit<Rehearsed, 'ms'>): void {
+  if (droppedTriggers) output.note(oneLine(describeDroppedTriggers(droppedTriggers)), 'warn');
 }
 
 async function send(job: Job, client: Client, verb: string): Promise<void> {
-  const result = await migrateFiles(client, pendingOf(job), callOptions(job));
+  pendingOf(job);
+  const result = await job.apply(client, callOptions(job));
   const { applied, current, invalidated } = result;
   job.output.result(result, () => {
     for (const { id, name } of applied) job.output.line(`${verb} ${id} ${oneLine(name)}`);
     job.output.line(`the database is at migration ${current}`);
     if (invalidated) job.output.note(describeInvalidated(invalidated), 'warn');
+    warnOfTriggers(job, result);
   });
 }
 
@@ -355,8 +382,16 @@ async function newMigration(folder: string, title: string): Promise<string> {
     throw badRequest(`${folder}: ${whyUnreadable(cause, folder, 'folder')}`);
   }
   await mkdir(folder, { recursive: true }).catch(unwritable);
-  const last = (await readMigrations(folder)).sort((a, b) => a.id - b.id).at(-1);
-  const digits = last ? basename(last.path).search(/\D/) : 4;
+  const { own, ledger } = await readFolder(folder, {});
+  if (own === null) {
+    const { tool } = ledger!;
+    throw badRequest(
+      `${folder} has ${tool}'s migrations`,
+      `create the file with ${CREATES_FILES[tool]}`,
+    );
+  }
+  const last = own.toSorted((a, b) => a.id - b.id).at(-1);
+  const digits = last ? last.fileName.search(/\D/) : 4;
   const path = join(folder, `${String((last?.id ?? 0) + 1).padStart(digits, '0')}_${name}.sql`);
   await writeFile(
     path,
@@ -368,14 +403,14 @@ async function newMigration(folder: string, title: string): Promise<string> {
 
 /**
  * Runs the migrations on a temporary node with a copy of the cluster's data and settings, or an
- * empty database without `cluster`. Resolves to the duration in milliseconds.
+ * empty database without `cluster`.
  */
 async function dryRun(
-  files: readonly MigrationFile[],
+  comparison: Comparison,
   cluster: Client | null,
   database: string,
   options: CallOptions,
-): Promise<number> {
+): Promise<Rehearsed> {
   const folder = temporaryFolder();
   const startNode = await loadStartNode();
   const node = await startNode({
@@ -393,10 +428,10 @@ async function dryRun(
       await node.client.databases.fork(MAIN, database, { ...options, limits: source?.limits });
     }
     const begun = performance.now();
-    await migrateFiles(node.client.database(database), files, options);
+    const { droppedTriggers } = await comparison.apply(node.client.database(database), options);
     const ms = Math.round(performance.now() - begun);
     await requireValidSharing(node.client.database(database), options);
-    return ms;
+    return { ms, ...(droppedTriggers && { droppedTriggers }) };
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
     throw amendError(error, {

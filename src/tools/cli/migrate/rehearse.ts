@@ -2,12 +2,12 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CallOptions, Client } from '../../../client/contract.ts';
-import { migrateFiles } from '../../../runtime/servers/migration-folder.ts';
-import type { MigrationFile } from '../../../runtime/servers/read-migrations.ts';
+import type { DroppedTrigger } from '../../../sql/dropped-triggers.ts';
 import { amendError, asQuorliteError } from '../../../util/error.ts';
 import { REHEARSAL_PREFIX } from '../../../wire/databases.ts';
 import { reasonOf } from '../errors.ts';
 import type { Output } from '../output.ts';
+import type { Comparison } from './compare.ts';
 import { requireValidSharing } from './sharing.ts';
 
 /** A younger fork may belong to a rehearsal that is still running. */
@@ -22,13 +22,19 @@ export interface Cluster {
   readonly calls: CallOptions;
 }
 
-/** Resolves to the duration of the migrations in milliseconds. */
+/** The result of a rehearsal or a dry run. */
+export interface Rehearsed {
+  /** The duration of the migrations. */
+  readonly ms: number;
+  readonly droppedTriggers?: readonly DroppedTrigger[];
+}
+
 export async function rehearse(
   cluster: Cluster,
   database: string,
-  files: readonly MigrationFile[],
+  comparison: Comparison,
   options: CallOptions,
-): Promise<number> {
+): Promise<Rehearsed> {
   const { client, calls } = cluster;
   const name = `${REHEARSAL_PREFIX}${Date.now()}.${randomBytes(8).toString('hex')}`;
   try {
@@ -41,10 +47,10 @@ export async function rehearse(
   const begun = performance.now();
   const elapsed = (): number => Math.round(performance.now() - begun);
   try {
-    await migrateFiles(fork, files, options);
+    const { droppedTriggers } = await comparison.apply(fork, options);
     const ms = elapsed();
     await requireValidSharing(fork, options);
-    return ms;
+    return { ms, ...(droppedTriggers && { droppedTriggers }) };
   } catch (error) {
     throw amendError(asQuorliteError(error), {
       outcome: 'not-applied',

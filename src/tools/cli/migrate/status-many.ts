@@ -1,10 +1,9 @@
 /** `quorlite migrate status --prefix`: one line for each of many databases. */
-import type { MigrationFile } from '../../../runtime/servers/read-migrations.ts';
 import { oneLine } from '../../../util/control-characters.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { ExitCode } from '../command.ts';
 import { printTable, rightAligned } from '../table.ts';
-import { type Applied, compare, perHistory, problemsOf, readApplied } from './compare.ts';
+import type { Comparer, Comparison } from './compare.ts';
 import { databasesWith } from './many.ts';
 import type { Cluster } from './rehearse.ts';
 
@@ -19,18 +18,17 @@ interface Summary {
 export async function statusOfMany(
   cluster: Cluster,
   prefix: string,
-  files: readonly MigrationFile[],
+  compare: Comparer,
   concurrency: number,
 ): Promise<number> {
   const { output } = cluster;
   const names = await databasesWith(cluster, prefix);
-  const summarize = perHistory((applied) => summaryOf(files, applied));
   const summaries = new Map<string, Summary>();
   const unread = names.values();
   async function work(): Promise<void> {
     for (const name of unread) {
-      const applied = await appliedIn(cluster, name);
-      if (applied !== null) summaries.set(name, summarize(applied));
+      const comparison = await compareWith(cluster, name, compare);
+      if (comparison !== null) summaries.set(name, summaryOf(comparison));
     }
   }
   await Promise.all(Array.from({ length: concurrency }, work));
@@ -54,10 +52,14 @@ export async function statusOfMany(
 }
 
 /** Null if the database was deleted after it was listed. */
-async function appliedIn({ client, calls }: Cluster, name: string): Promise<Applied[] | null> {
+async function compareWith(
+  { client, calls }: Cluster,
+  name: string,
+  compare: Comparer,
+): Promise<Comparison | null> {
   const database = client.database(name);
   try {
-    return await readApplied(database, calls);
+    return await compare(database, calls);
   } catch (error) {
     if (error instanceof QuorliteError && error.code === 'NOT_FOUND') return null;
     throw error;
@@ -66,11 +68,13 @@ async function appliedIn({ client, calls }: Cluster, name: string): Promise<Appl
   }
 }
 
-function summaryOf(files: readonly MigrationFile[], applied: readonly Applied[]): Summary {
-  const compared = compare(files, applied);
+function summaryOf({ compared, problems }: Comparison): Summary {
+  const applied = compared.filter(
+    ({ state, appliedAt }) => state === 'applied' || appliedAt !== null,
+  );
   return {
     current: applied.at(-1)?.id ?? null,
     pending: compared.filter(({ state }) => state === 'pending').map(({ id }) => id),
-    problems: problemsOf(files, compared),
+    problems,
   };
 }

@@ -14,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../../../src/runtime/servers/connect.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
 import { clientOf, type Json, rowsOf, sharedCluster, TOKEN } from './kit.ts';
@@ -34,20 +35,22 @@ function schema(name: string, version: 1 | 2): string {
       user: ${parent('users')}, team: ${parent('teams')}, title: text()${version === 2 ? ".default('new')" : ''} });`;
 }
 
-function project(name: string) {
+/** With `isAlone`, it has a database of its own and no filter for tables. */
+function project(name: string, isAlone = false) {
   const cwd = mkdtempSync(join(tmpdir(), 'quorlite-drizzle-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   symlinkSync(MODULES, join(cwd, 'node_modules'));
-  const dbCredentials = { url: node.url, authToken: TOKEN };
+  const url = isAlone ? `${node.url}/databases/${name}/` : node.url;
+  const dbCredentials = { url, authToken: TOKEN };
   const config = {
     dialect: 'turso',
     schema: 'schema.ts',
     out: 'out',
-    tablesFilter: [`${name}_*`],
+    tablesFilter: isAlone ? undefined : [`${name}_*`],
     dbCredentials,
   };
   writeFileSync(join(cwd, 'drizzle.config.json'), JSON.stringify(config));
-  const db = clientOf(node.url);
+  const db = clientOf(url);
   return {
     out: join(cwd, 'out'),
     async kit(version: 1 | 2, ...args: string[]): Promise<string> {
@@ -96,17 +99,22 @@ function project(name: string) {
   };
 }
 
-test('push rebuilds tables and keeps child rows, and pull reads the schema', {
+test('after migrate, push rebuilds tables and keeps child rows, and pull reads the schema', {
   timeout: 120_000,
 }, async () => {
-  const { kit, fill, expectChanged, out } = project('pushed');
-  expect(await kit(1, 'push')).toContain('Changes applied');
+  const { kit, fill, expectChanged, out } = project('pushed', true);
+  const client = connect(node.url, { token: TOKEN });
+  onTestFinished(() => client.close());
+  await client.databases.create('pushed');
+  await kit(1, 'generate');
+  await client.database('pushed').migrate(out);
   await fill();
   await expectChanged(await kit(2, 'push', '--verbose', '--force'));
   await kit(2, 'pull');
   const pulled = readFileSync(join(out, 'schema.ts'), 'utf8');
   for (const part of ['autoIncrement: true', 'onDelete: "cascade"', '.default("new")'])
     expect(pulled).toContain(part);
+  expect(pulled).not.toContain('quorlite');
 });
 
 // The other commands make the calls of @libsql/client that clients.test.ts covers.

@@ -1,13 +1,12 @@
 /** Applies Wrangler's migrations from a directory or a list. */
-import { listFolder, readText } from '../../../../runtime/local-files.ts';
 import {
-  filesOf,
+  applyPending,
+  checkSource,
   type Migrated,
-  type MigrationFile,
   type MigrationSource,
 } from '../../../../runtime/migrators/ledger.ts';
-import { applyWrangler, type WranglerOptions } from '../../../../runtime/migrators/wrangler.ts';
-import { badRequest } from '../../../../util/error.ts';
+import { type WranglerOptions, wranglerLedger } from '../../../../runtime/migrators/wrangler.ts';
+import { readWranglerFolder } from '../../../../runtime/migrators/wrangler-folder.ts';
 import { type AnyClient, requireMethod } from '../connection.ts';
 
 /**
@@ -22,17 +21,10 @@ export async function migrate(
   client: AnyClient,
   source: MigrationSource & WranglerOptions,
 ): Promise<Migrated> {
-  const files = filesOf(source, ['migrationsTable', 'dialect'], readFolder);
-  return applyWrangler(requireMethod(client, 'migrate'), files, source);
-}
-
-/** Reads `*.sql` in Wrangler's order. A folder without any may have drizzle-kit's layout, `NAME/migration.sql`. */
-export function readFolder(folder: string): MigrationFile[] {
-  const paths = listFolder(folder);
-  const direct = paths.filter((path) => /^[^/]+\.sql$/.test(path));
-  const nested = paths.filter((path) => /^[^/]+\/migration\.sql$/.test(path));
-  const names = direct.length > 0 ? direct : nested;
-  if (names.length === 0) throw badRequest(`${folder} contains no .sql file`);
-  names.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10) || 0);
-  return names.map((name) => ({ name, sql: readText(`${folder}/${name}`) }));
+  const isFolder = source && 'migrationsFolder' in source;
+  checkSource(source, isFolder ? ['migrationsTable', 'migrationsPattern'] : ['migrationsTable']);
+  const ledger = isFolder
+    ? readWranglerFolder(source.migrationsFolder, source)
+    : wranglerLedger(source.migrations, source.migrationsTable);
+  return applyPending(requireMethod(client, 'migrate'), ledger, source);
 }

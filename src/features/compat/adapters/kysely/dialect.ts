@@ -4,6 +4,7 @@
  */
 import {
   type DatabaseIntrospector,
+  type DatabaseMetadataOptions,
   type Dialect,
   type DialectAdapter,
   type Driver,
@@ -13,6 +14,7 @@ import {
   SqliteAdapter,
   SqliteIntrospector,
   SqliteQueryCompiler,
+  type TableMetadata,
 } from 'kysely';
 import { type AdapterOptions, type ClientSource, checkAdapterOptions } from '../connection.ts';
 import { type KyselyConnection, KyselyDriver } from './driver.ts';
@@ -49,9 +51,15 @@ export class QuorliteDialect implements Dialect {
     return new Adapter();
   }
 
-  /** Called by Kysely. Creates Kysely's SQLite introspector. */
+  /** Called by Kysely. Creates Kysely's SQLite introspector, which omits Quorlite's own tables. */
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {
-    return new SqliteIntrospector(db);
+    return new Introspector(db);
+  }
+}
+
+class Introspector extends SqliteIntrospector {
+  override async getTables(options?: DatabaseMetadataOptions): Promise<TableMetadata[]> {
+    return (await super.getTables(options)).filter(({ name }) => !name.startsWith('quorlite_'));
   }
 }
 
