@@ -4,7 +4,11 @@ import type { ImportFile, ImportPreview } from '../../../client/import-contract.
 import type { BoundValue } from '../../../wire/value.ts';
 import type { ClusterClient } from './cluster-client.ts';
 
-const PIECE_BYTES = 65_536;
+export const PIECE_BYTES = 65_536;
+
+/** The advice for a damaged database. In the builds of Debian and conda-forge, `.recover` fails. */
+export const RECOVER =
+  'import the output of sqlite3 FILE .recover, using the sqlite3 from sqlite.org';
 
 export interface SourceStatement {
   readonly kind: 'statement';

@@ -41,14 +41,17 @@ const LARGE_BYTES = 1024 * 1024;
 const BATCH_BYTES = 16 * 1024 * 1024;
 const HEAD_BYTES = 512;
 /**
- * The start of a dump from sqlite3, rqlite or D1. Python's dumps start with BEGIN, but so may an
- * interactive program on a pipe.
+ * The start of a dump from sqlite3, rqlite, D1 or APSW, or of the output of `.recover`. Python's dumps start with BEGIN,
+ * but so may an interactive program on a pipe.
  */
-const PIPED_HEAD =
-  /^PRAGMA (foreign_keys=OFF;\s+BEGIN TRANSACTION|defer_foreign_keys=TRUE);\s+(CREATE|PRAGMA|COMMIT)/;
+const PIPED_HEADS: readonly RegExp[] = [
+  /^PRAGMA (foreign_keys=OFF;\s+BEGIN TRANSACTION|defer_foreign_keys=TRUE);\s+(CREATE|PRAGMA|COMMIT)/,
+  /^PRAGMA page_size=\d+;\s+-- PRAGMA encoding=/,
+  /^(\.dbconfig defensive off\s+)?BEGIN;\s+PRAGMA writable_schema = on;/,
+];
 /** As a script, it would fail, because no statement follows its PRAGMA. */
 const EMPTY_DUMP = /^PRAGMA foreign_keys=OFF;\s+BEGIN TRANSACTION;\s+COMMIT;\s*$/;
-const FILE_HEAD = /^(PRAGMA\s+(defer_)?foreign_keys|BEGIN)\b/i;
+const FILE_HEAD = /^(PRAGMA\s+((defer_)?foreign_keys|page_size)|BEGIN|\.dbconfig)\b/i;
 
 /** Runs a file, or standard input if `path` is null. Resolves to the exit code. */
 export async function runDumpOrScript(shell: Shell, path: string | null): Promise<number> {
@@ -87,7 +90,9 @@ async function needsImport(file: ImportFile, largeBytes: number): Promise<boolea
   const survey = new Survey(file.name);
   for await (const part of openSql(file).parts()) {
     survey.take(part);
-    if (survey.script !== null || survey.hasQueries) return false;
+    // A script that edits the schema table cannot run, so its queries and ANALYZE statements do not matter.
+    const needsResults = survey.hasQueries && !survey.pragmas.has('writable_schema');
+    if (survey.script !== null || needsResults) return false;
   }
   survey.end();
   const tables = [...survey.tallies.keys()];
@@ -126,7 +131,8 @@ async function pipedDump(): Promise<OpenFile | null> {
   const first = stdin.read() as Uint8Array | null;
   if (first === null) return null;
   stdin.unshift(first);
-  return PIPED_HEAD.test(headOf(first.subarray(0, HEAD_BYTES)))
+  const head = headOf(first.subarray(0, HEAD_BYTES));
+  return PIPED_HEADS.some((pattern) => pattern.test(head))
     ? bufferPipe(stdin[Symbol.asyncIterator]())
     : null;
 }

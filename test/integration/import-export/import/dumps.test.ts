@@ -1,9 +1,15 @@
 /** Importing a dump or script gives the same database as running it in `sqlite3`. */
+import { writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import type { Client } from '../../../../src/client/contract.ts';
+import { fileOfBlob } from '../../../../src/features/import-export/import/input.ts';
+import { PIECE_BYTES } from '../../../../src/features/import-export/import/source.ts';
+import { openSql } from '../../../../src/features/import-export/import/sql/source.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { AWKWARD, NO_SQLITE, nodeWith, sqlite3 } from '../../../support/exports.ts';
+import { run } from '../../../support/cli.ts';
+import { AWKWARD, NO_SQLITE, nodeWith, scratch, sqlite3 } from '../../../support/exports.ts';
 import { bytes, expectEqual, fileWith, names, refusal, values } from '../../../support/imports.ts';
 
 const SCRIPTS = {
@@ -74,6 +80,15 @@ describe.skipIf(NO_SQLITE)('an import matches sqlite3', () => {
     await expectEqual(db, file);
   });
 
+  test('a virtual table with one apostrophe in its definition', async () => {
+    const file =
+      fileWith(`CREATE VIRTUAL TABLE "it's" USING fts5(a); INSERT INTO "it's" VALUES ('x');
+      CREATE TABLE t (a); INSERT INTO t VALUES ('/****** CORRUPTION ERROR *******/');`);
+    const { db } = await nodeWith();
+    await db.import(bytes(sqlite3(file, '.dump')));
+    await expectEqual(db, file);
+  });
+
   test('a compressed dump with Windows encoding and line endings', async () => {
     const script = SCRIPTS["D1's dump, children first"];
     const { db } = await nodeWith();
@@ -120,16 +135,19 @@ test('literals parse as in SQLite, wherever the input is split into chunks', asy
   );
 });
 
-test("imports libSQL's virtual tables, whose quotes are not doubled", async () => {
-  const { db } = await nodeWith();
-  const sql = "CREATE VIRTUAL TABLE f USING fts5(a, content='', tokenize='porter')";
-  await db.import(
-    bytes(
-      `PRAGMA writable_schema=ON;\nINSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'${sql}');`,
-    ),
-  );
-  expect(await values(db, "SELECT sql FROM sqlite_schema WHERE name = 'f'")).toEqual([sql]);
-});
+test.each(["content='', tokenize='porter'", "content=''"])(
+  "imports libSQL's virtual tables, whose quotes are not doubled: %s",
+  async (options) => {
+    const { db } = await nodeWith();
+    const sql = `CREATE VIRTUAL TABLE f USING fts5(a, ${options})`;
+    await db.import(
+      bytes(
+        `PRAGMA writable_schema=ON;\nINSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'${sql}');`,
+      ),
+    );
+    expect(await values(db, "SELECT sql FROM sqlite_schema WHERE name = 'f'")).toEqual([sql]);
+  },
+);
 
 test('a failure reports its line, and imports nothing', async () => {
   const { db } = await nodeWith();
@@ -143,6 +161,8 @@ test('a failure reports its line, and imports nothing', async () => {
     'CREATE TABLE "1" (a); INSERT INTO 1 VALUES (2);': 'x.sql:3: near "1": syntax error',
     'CREATE TABLE "1" (a); INSERT INTO main. 1 VALUES (2);': 'x.sql:3: near "1": syntax error',
     'ROLLBACK; -- due to errors': 'x.sql:3: the file contains a ROLLBACK',
+    '/****** CORRUPTION ERROR *******/\nCOMMIT;': 'x.sql:3: the dump is incomplete',
+    'BEGIN; CREATE TABLE u (a); ROLLBACK;': 'x.sql:3: the file contains a ROLLBACK',
     'SET NAMES utf8;': 'x.sql:3: an import cannot run "SET NAMES',
     'CREATE\u00a0TABLE u (a);': 'U+00A0',
     '.mode csv': 'quorlite sql -f',
@@ -188,4 +208,108 @@ test('exceeded limits are reported up front, with the settings that would raise 
   expect(await db.settings.get()).toMatchObject({ maxPageCount: 100 });
   await db.import(input, { raiseLimits: true });
   expect(await values(db, 'SELECT length(a) FROM t')).toEqual([3e6]);
+});
+
+/** Small inputs in the forms that other tools write. Each defines the same database. */
+const NOTES = 'CREATE TABLE notes(id INTEGER PRIMARY KEY AUTOINCREMENT, body);';
+const DOCS = "'table','docs','docs',0,'CREATE VIRTUAL TABLE docs USING fts5(body)'";
+const WORDS =
+  "'table','words','words',0,'CREATE VIRTUAL TABLE words USING fts5vocab(docs,''row'')'";
+const FORMS = {
+  "sqlite3's .recover": `.dbconfig defensive off
+BEGIN;
+PRAGMA writable_schema = on;
+PRAGMA user_version = '-7';
+${NOTES}
+INSERT INTO sqlite_schema VALUES(${DOCS});
+INSERT INTO sqlite_schema VALUES(${WORDS});
+INSERT OR IGNORE INTO 'notes'('id', 'body') VALUES (1, 'saved');
+INSERT OR IGNORE INTO 'docs'(_rowid_, 'body') VALUES (1, 'apple');
+DELETE FROM sqlite_sequence;
+INSERT OR IGNORE INTO 'sqlite_sequence'(_rowid_, 'name', 'seq') VALUES (1, 'notes', 40);
+PRAGMA writable_schema = off;
+COMMIT;
+`,
+  "Python's iterdump": `BEGIN TRANSACTION;
+PRAGMA writable_schema=ON;
+INSERT INTO sqlite_master(type,name,tbl_name,rootpage,sql)VALUES(${DOCS});
+INSERT INTO "docs" VALUES('apple');
+${NOTES}
+INSERT INTO "notes" VALUES(1,'saved');
+INSERT INTO sqlite_master(type,name,tbl_name,rootpage,sql)VALUES(${WORDS});
+INSERT INTO "words" VALUES('apple',1,1);
+DELETE FROM "sqlite_sequence";
+INSERT INTO "sqlite_sequence" VALUES('notes',40);
+COMMIT;
+PRAGMA user_version=-7;
+`,
+  APSW: `PRAGMA page_size=4096;
+-- PRAGMA encoding='UTF-8';
+PRAGMA writable_schema=ON;
+BEGIN TRANSACTION;
+DELETE FROM sqlite_schema WHERE name='docs' AND type='table';
+INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql) VALUES(${DOCS});
+INSERT INTO docs VALUES('apple');
+DROP TABLE IF EXISTS notes;
+${NOTES}
+INSERT INTO notes VALUES(1,'saved');
+DELETE FROM sqlite_schema WHERE name='words' AND type='table';
+INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql) VALUES(${WORDS});
+DELETE FROM main.sqlite_sequence WHERE name='notes';
+INSERT INTO main.sqlite_sequence VALUES ('notes', 40);
+ANALYZE notes;
+pragma user_version=-7;
+COMMIT TRANSACTION;
+PRAGMA writable_schema=OFF;
+BEGIN;
+CREATE TABLE no_such_table(x,y,z);
+ROLLBACK;
+`,
+};
+
+describe.each(Object.entries(FORMS))('the form of %s', (tool, dump) => {
+  async function expectRestored(db: Client): Promise<void> {
+    const all =
+      'SELECT body, term, seq, user_version FROM notes, words, sqlite_sequence, pragma_user_version';
+    expect(await values(db, all)).toEqual(['saved', 'apple', 40, -7]);
+    expect(await names(db)).not.toContain('no_such_table');
+  }
+
+  test('imports as a dump, also over an earlier import', async () => {
+    const { db } = await nodeWith();
+    const { notes, tables } = await db.import(bytes(dump));
+    expect(notes).toEqual([]);
+    expect(tables).toContainEqual({ name: 'words', action: 'create', rows: 0, loaded: 0 });
+    await expectRestored(db);
+    await db.import(bytes(dump), { existing: 'replace' });
+    await expectRestored(db);
+  });
+
+  test('loads in the shell', async () => {
+    const { db, url, ok } = await nodeWith();
+    const path = scratch()('dump.sql');
+    writeFileSync(path, dump);
+    await ok('sql', '-f', path);
+    await expectRestored(db);
+    // On a pipe, Python's dump starts like an interactive transaction.
+    if (tool.startsWith('Python')) return;
+    await db.databases.create('piped');
+    expect(await run(['sql', url, '--database', 'piped'], { input: dump })).toMatchObject({
+      code: 0,
+    });
+    await expectRestored(db.database('piped'));
+  });
+
+  test('parses alike wherever the input is split into chunks', async () => {
+    async function statementsOf(at: number): Promise<unknown[]> {
+      const input = bytes(' '.repeat(PIECE_BYTES - at) + dump);
+      const found: unknown[] = [];
+      for await (const part of openSql(fileOfBlob(new Blob([input]), 'x')).parts())
+        if (part.kind === 'statement') found.push(part);
+      return found;
+    }
+    const whole = await statementsOf(0);
+    for (const at of [10, dump.indexOf('INSERT INTO main') + 1, dump.length - 5])
+      expect(await statementsOf(at)).toEqual(whole);
+  });
 });

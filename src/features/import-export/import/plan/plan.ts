@@ -112,6 +112,7 @@ export class Plan {
   routeOf(table: string, isInScript: boolean = false): 'staged' | 'deferred' | null {
     if (!this.takesTable(table)) return null;
     if (isSystem(table)) return 'staged';
+    if (this.#isVocabulary(table)) return null;
     if (isInScript) return 'deferred';
     if (this.#copied.has(foldCase(table))) return null;
     const key = objectKey('table', table);
@@ -140,7 +141,7 @@ export class Plan {
       .map(([table, name]) => ({
         name,
         action: this.#actionOn(name),
-        rows: tallies.get(this.countedBy(table))?.rows ?? 0,
+        rows: this.#isVocabulary(table) ? 0 : (tallies.get(this.countedBy(table))?.rows ?? 0),
       }));
   }
 
@@ -150,6 +151,11 @@ export class Plan {
     if (!this.#copied.has(name)) return name;
     const shadows = ['docsize', 'content', 'rowid'].map((suffix) => `${name}_${suffix}`);
     return shadows.find((shadow) => this.survey.tallies.has(shadow)) ?? shadows[0]!;
+  }
+
+  /** Some dumps list the rows of an `fts5vocab` table, which SQLite computes from the index. */
+  #isVocabulary(table: string): boolean {
+    return this.survey.objects.get(objectKey('table', table))?.module === 'fts5vocab';
   }
 
   /** Whether appended rows would trigger foreign key actions that they do not trigger in `sqlite3`. */

@@ -18,7 +18,7 @@ import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../../../wire/i
 import { isSequencePragma } from '../../../../wire/sequences.ts';
 import { UPLOADS_TABLE } from '../../../../wire/upload.ts';
 import type { Part, RowBlock } from '../blocks.ts';
-import type { SourceStatement } from '../source.ts';
+import { RECOVER, type SourceStatement } from '../source.ts';
 import {
   classifyStatement,
   patternBytes,
@@ -223,7 +223,7 @@ export class Survey {
     if (verb === 'unknown') {
       const hint =
         sql[0] === '.'
-          ? 'dot commands run only in the shell: use quorlite sql -f'
+          ? 'remove the line, because an import runs only SQL; quorlite sql -f runs the dot commands that its .help lists'
           : (lookalikeIn(sql.slice(0, 20)) ??
             "the input must be SQL in SQLite's dialect; for CSV, TSV or JSON, set `format`");
       throw this.#error(
@@ -236,7 +236,7 @@ export class Survey {
       throw this.#error(
         line,
         'the file contains a ROLLBACK',
-        "sqlite3 ends a dump with ROLLBACK when the database is damaged; salvage the data with sqlite3's .recover",
+        `remove the transaction that it undoes; if sqlite3's .dump wrote it, the database is damaged: ${RECOVER}`,
       );
     if (verb === 'begin') this.#open = line;
     if (verb === 'commit') this.#open = null;

@@ -7,9 +7,10 @@ import { TextDecoding } from '../../../../util/decode-text.ts';
 import type { QuorliteError } from '../../../../util/error.ts';
 import { LineEnds } from '../../../../util/line-ends.ts';
 import { BlockBuilder, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
-import { piecesOf, type Source } from '../source.ts';
+import { piecesOf, RECOVER, type Source } from '../source.ts';
 import { errorAt } from '../table/grid.ts';
 import { Literals } from './literals.ts';
+import { AID_LENGTH_MAX, skipReplayAid } from './replay-aids.ts';
 import { insertHead, withoutSchemaRow } from './statements.ts';
 
 /** In characters: twice the size of the largest blob. A statement is held in memory. */
@@ -17,6 +18,9 @@ const STATEMENT_MAX = 2 ** 27;
 
 /** Characters scanned between yields while looking for the end of a statement. */
 const SEARCH_SLICE = 2 ** 18;
+
+/** sqlite3's `.dump` writes this comment where it cannot read the database, and may still end with COMMIT. */
+const CORRUPTION = '/****** CORRUPTION ERROR *******/';
 
 const READS_CHANGES = /\bchanges\s*\(/i;
 const SETS_CHANGES = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
@@ -79,7 +83,7 @@ class Script {
   *push(piece: string): Parsing {
     this.#rest += piece;
     if (this.#rest.length < this.#wanted) return;
-    yield* this.#read();
+    yield* this.#read(false);
     if (this.#rest.length > STATEMENT_MAX)
       throw this.#unended(`within ${STATEMENT_MAX} characters`);
     this.#wanted = Math.min(2 * this.#rest.length, STATEMENT_MAX);
@@ -88,7 +92,7 @@ class Script {
   /** The last statement needs no semicolon. */
   *end(piece: string): Parsing {
     this.#rest += `${piece}\n;\n`;
-    yield* this.#read();
+    yield* this.#read(true);
     const rest = `${this.#rest}?`;
     const from = skipBlank(rest, 0, true);
     if (from !== this.#rest.length) throw this.#unended('before the end of the file');
@@ -96,16 +100,12 @@ class Script {
     yield* this.#blocks.finish();
   }
 
-  *#read(): Parsing {
+  *#read(isLast: boolean): Parsing {
     const text = this.#rest;
     this.#input.text = text;
     this.#lineEnd = text.indexOf('\n');
     let done = 0;
-    for (
-      let from = skipBlank(text, 0, true);
-      from < text.length;
-      from = skipBlank(text, done, true)
-    ) {
+    for (let from = this.#nextStatement(0); from < text.length; from = this.#nextStatement(done)) {
       done = from;
       if (this.#singleRow(from)) {
         done = this.#input.at;
@@ -113,6 +113,9 @@ class Script {
         if (this.#blocks.hasReady) yield* this.#blocks.take();
         continue;
       }
+      if (!isLast && text.length - from < AID_LENGTH_MAX) break;
+      done = skipReplayAid(text, from);
+      if (done > from) continue;
       const end = yield* findEndOfStatement(text, from, SEARCH_SLICE) as Parsing<number>;
       if (end >= text.length) break;
       const line = this.#lineAt(from);
@@ -129,6 +132,21 @@ class Script {
     }
     this.#lineAt(done);
     this.#rest = text.slice(done);
+  }
+
+  /** Skips blanks and comments. Throws `BAD_REQUEST` if they say that the dump is incomplete. */
+  #nextStatement(after: number): number {
+    const { text } = this.#input;
+    const from = skipBlank(text, after, true);
+    const mark =
+      from - after < CORRUPTION.length ? -1 : text.slice(after, from).indexOf(CORRUPTION);
+    if (mark < 0) return from;
+    throw errorAt(
+      this.#name,
+      this.#lineAt(after + mark),
+      'the dump is incomplete, because its database is damaged',
+      `${RECOVER}; to accept the loss, remove this line`,
+    );
   }
 
   /** Handles any other statement. `rows` is set if it inserts literal rows. */

@@ -12,6 +12,9 @@ const TYPES = ['table', 'index', 'view', 'trigger'] as const;
 /** Statements that change neither rows nor schema. */
 const IDLE = /^(SELECT|VALUES|EXPLAIN|VACUUM|REINDEX|ANALYZE|SAVEPOINT|RELEASE)$/;
 const WRITES = /^(INSERT|REPLACE|UPDATE|WITH|ALTER)$/;
+/** APSW writes this before each virtual table. */
+const DELETED_SCHEMA_ROW =
+  /^DELETE FROM sqlite_(?:schema|master) WHERE name=('(?:[^']|''){1,1000}') AND type='table';$/;
 
 /** A table, index, view or trigger. */
 export interface SchemaName {
@@ -51,8 +54,11 @@ export function classifyStatement(sql: string): StatementInfo {
       const table = nameAt(tokens);
       return { verb: /^;?$/.test(tokens.token) ? 'clear' : 'write', table };
     }
-    case 'PRAGMA':
-      return { verb: 'pragma', ...(pragmaAt(sql) ?? { name: '', value: null }) };
+    case 'PRAGMA': {
+      // sqlite3's .recover quotes numbers together with their sign.
+      const pragma = pragmaAt(sql.replace(/'(-\d+)'/, '$1'));
+      return { verb: 'pragma', ...(pragma ?? { name: '', value: null }) };
+    }
     case 'BEGIN':
       return { verb: 'begin' };
     case 'COMMIT':
@@ -94,8 +100,10 @@ export function insertHead(sql: string, from: number): { head: RowsHead; end: nu
   return isRows ? { head: { table, columns, conflict }, end } : null;
 }
 
-/** Converts a dump's `sqlite_schema` row for a virtual table to its CREATE statement. */
+/** Converts a dump's write of a virtual table's `sqlite_schema` row to a CREATE or DROP statement. */
 export function withoutSchemaRow(sql: string): string {
+  const deleted = DELETED_SCHEMA_ROW.exec(sql)?.[1];
+  if (deleted !== undefined) return `DROP TABLE IF EXISTS ${deleted};`;
   const text =
     /^INSERT\s+INTO\s+"?sqlite_(?:schema|master)\b.{0,2000}?'(CREATE VIRTUAL TABLE.*)'\s*\)\s*;?$/is.exec(
       sql,
@@ -103,9 +111,8 @@ export function withoutSchemaRow(sql: string): string {
   if (text === undefined) return sql;
   // Some libSQL releases do not double the inner quotes.
   const parts = text.split("''");
-  return parts.length % 2 === 0 || parts.some((part) => part.includes("'"))
-    ? text
-    : parts.join("'");
+  const hasEmptyOption = parts.length % 2 === 0 && /=\s*''\s*[,)]/.test(text);
+  return hasEmptyOption || parts.some((part) => part.includes("'")) ? text : parts.join("'");
 }
 
 /** Returns the case-folded identifiers and keywords of a statement. */

@@ -2,6 +2,7 @@
 
 import type { ImportFile } from '../../../../client/import-contract.ts';
 import { badRequest, type QuorliteError } from '../../../../util/error.ts';
+import { RECOVER } from '../source.ts';
 import { viewOf } from './varints.ts';
 import { type CommittedLog, readWal } from './wal.ts';
 
@@ -15,7 +16,7 @@ const CACHED_RUNS = 64;
 export function damaged(name: string, what: string): QuorliteError {
   return badRequest(
     `${name} is damaged: ${what}`,
-    "nothing was imported; if a program is writing to the file, import a copy made with sqlite3's .backup; otherwise salvage the data with sqlite3's .recover",
+    `nothing was imported; if a program is writing to the file, import a copy made with sqlite3's .backup; otherwise ${RECOVER}`,
   );
 }
 
