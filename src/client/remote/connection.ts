@@ -464,8 +464,12 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     if (!this.isOpen) return;
     this.#watchSilence();
     const { credentials, events } = this.#options;
-    if (credentials instanceof TokenSource)
-      this.#leaveSource = credentials.watch(() => this.isOpen && events.renewed(this));
+    if (credentials instanceof TokenSource) {
+      this.#leaveSource = credentials.watch((result) => {
+        if (result instanceof QuorliteError) this.#fail(result);
+        else if (this.isOpen) events.renewed(this);
+      });
+    }
     events.ready(this, welcome);
   }
 

@@ -53,7 +53,7 @@ export class TokenSource {
   readonly #clock: ClientClock;
   readonly #userOf: ((token: string) => string) | undefined;
   readonly #waiters = new Set<Waiter>();
-  readonly #watchers = new Set<(renewed: IssuedToken) => void>();
+  readonly #watchers = new Set<Waiter>();
   readonly #refusedRequests = new Set<() => void>();
   #cache: TokenCache = { current: null, renewAt: 0, expiresAt: 0, wasRefused: false };
   #lastError: QuorliteError | null = null;
@@ -144,8 +144,11 @@ export class TokenSource {
     };
   }
 
-  /** Keeps renewing the token before it expires, and reports each new one. Returns a function that stops this. */
-  watch(listener: (renewed: IssuedToken) => void): () => void {
+  /**
+   * Keeps renewing the token before it expires, and reports each new one. It reports an error if the token must no longer be
+   * used. Returns a function that stops this.
+   */
+  watch(listener: Waiter): () => void {
     this.#watchers.add(listener);
     this.#schedule();
     return () => {
@@ -258,7 +261,12 @@ export class TokenSource {
     const user = this.#userOf?.(token) ?? (claims && String(claims['sub']));
     this.hasOtherUser = this.#cache.user !== undefined && user !== this.#cache.user;
     if (this.hasOtherUser) {
-      this.#failed(call, otherUser());
+      // The previous user has signed out, so no further call may run with their token.
+      const error = otherUser();
+      this.#latest = call;
+      this.#cache.current = null;
+      this.#failed(call, error);
+      for (const watcher of [...this.#watchers]) watcher(error);
       return;
     }
     this.lastToken = token;

@@ -90,6 +90,26 @@ test.concurrent("a client and an observer refuse another user's token, and resum
   expect(await count(table)).toBe(2);
 });
 
+test.concurrent.for([
+  ['WebSocket', webSocket],
+  ['HTTP', http],
+  ['SQL', sql],
+] as const)(
+  "%s: a valid token is not used once the function has returned another user's",
+  async ([, open], { expect }) => {
+    const table = await newTable();
+    let sub = 'ada';
+    const db = open(() => issue({ sub, quorlite: { rights: ['read'] } }, 600_000));
+    await db.query('SELECT 1');
+    sub = 'bob';
+    // The missing right makes the client call the function.
+    expect(await codeOf(db.execute(`INSERT INTO ${table} VALUES (1)`))).toBe('FORBIDDEN');
+    expect(await codeOf(db.query('SELECT 1'))).toBe('FORBIDDEN');
+    sub = 'ada';
+    expect(await codeOf(db.query('SELECT 1'))).toBe('OK');
+  },
+);
+
 describe.concurrent.each([
   ['WebSocket', webSocket],
   ['HTTP', http],
