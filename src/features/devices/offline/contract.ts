@@ -81,7 +81,7 @@ export interface QueuedWrite {
   readonly args?: ActionArgs;
 }
 
-/** A write that the cluster rejected, or that `discard` removed. */
+/** A write that the cluster rejected, an edit that changed no row there, or a write that `discard` removed. */
 export interface RejectedWrite extends QueuedWrite {
   /** The reason. Its `outcome` is `not-applied`, unless `discard` removed a write that may have been sent. */
   readonly error: QuorliteError;
@@ -99,9 +99,9 @@ export interface ConflictingWrite extends QueuedWrite {
  * The outbox of a node in offline mode. In a browser, all tabs share it.
  *
  * @example
- * node.sync.onRejected(async ({ id, error }) => {
- *   console.warn('a change was not saved:', error.message);
- *   await node.sync.dismiss(id);
+ * node.sync.onRejected(({ id, statements }) => {
+ *   // The rejected write has the only copy of the user's input.
+ *   showNotice('Not saved', statements, { onClose: () => node.sync.dismiss(id) });
  * });
  */
 export interface Sync<S extends SharingDefinition = SharingDefinition> {
@@ -115,8 +115,8 @@ export interface Sync<S extends SharingDefinition = SharingDefinition> {
    */
   onRejected(listener: (write: WithCall<RejectedWrite, S>) => void): () => void;
   /**
-   * Calls `listener` for each write that changed another number of rows in the cluster, such as an UPDATE of a row that
-   * was deleted meanwhile. It includes the writes of the last minute. Returns a function that removes the listener.
+   * Calls `listener` for each write that changed another number of rows in the cluster, such as a DELETE of a row that
+   * was already gone. It includes the writes of the last minute. Returns a function that removes the listener.
    */
   onConflict(listener: (write: ConflictingWrite) => void): () => void;
   /** Lists this user's writes that wait for the cluster, oldest first. */

@@ -4,9 +4,9 @@ import type { ObserverService } from '../../../observer/contract.ts';
 import type { FileFolder } from '../../../platform/files.ts';
 import type { Deadline } from '../../../util/deadline.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../../util/error.ts';
-import { ByteReader } from '../../../wire/bytes.ts';
 import { encode, type Layout } from '../../../wire/layout.ts';
-import { encodeOutcome, readOutcome } from '../../../wire/result.ts';
+import { encodeOutcome } from '../../../wire/result.ts';
+import { comparableOutcomes, isConflict } from './conflicts.ts';
 import { Device, type DeviceOptions, RETAIN_MS } from './device.ts';
 import type { SettledWrite, Write } from './outbox.ts';
 import {
@@ -20,17 +20,8 @@ import {
   type NodeStatus,
   READ_PREFIX,
   type Reply,
-  rowCounts,
   WATCH_MS,
 } from './protocol.ts';
-
-type Outcomes = readonly [provisional: Uint8Array, outcome: Uint8Array];
-
-interface Counts {
-  readonly checksum: number;
-  /** Negative where a trigger or a foreign key action makes the count incomparable. */
-  readonly counts: readonly number[];
-}
 
 /** Limits of one response. */
 const PAGE_WRITES = 4096;
@@ -312,46 +303,10 @@ export class OfflineService {
   }
 }
 
-function isConflict(provisional: Uint8Array, outcome: Uint8Array): boolean {
-  const actual = rowCounts(outcome);
-  return actual !== null && actual.join() !== rowCounts(provisional)!.join();
-}
-
 function lostFailure(): Uint8Array {
   const error = new QuorliteError(
     'CONFLICT',
     'the write failed, and its error was lost when the node restarted',
   );
   return encodeOutcome({ ok: false, index: 0, error });
-}
-
-/**
- * Returns the outcomes that a transaction with the action's statements would have, so that they are compared and reported
- * like those of SQL. Returns the given ones unless both have row counts (`sharing/wire/action-counts.ts`).
- */
-function comparableOutcomes(provisional: Uint8Array, outcome: Uint8Array): Outcomes {
-  const [device, cluster] = [countsOf(provisional), countsOf(outcome)];
-  if (!device || !cluster) return [provisional, outcome];
-  const expected = device.counts;
-  let actual = cluster.counts.map((count, at) => (count < 0 ? expected[at]! : count));
-  if (cluster.checksum !== device.checksum) {
-    // A new definition has changed the statements, so only a call without any effect is a conflict.
-    const isLost = cluster.counts.every((count) => count === 0);
-    actual = expected.map((count) => (isLost ? 0 : count));
-  }
-  return [asTransaction(expected), asTransaction(actual)];
-}
-
-function countsOf(encoded: Uint8Array): Counts | null {
-  const input = new ByteReader(encoded);
-  if (!readOutcome(input).ok || input.remaining === 0) return null;
-  const checksum = input.u32();
-  const counts: number[] = [];
-  while (input.remaining > 0) counts.push(input.uint() - 1);
-  return { checksum, counts };
-}
-
-function asTransaction(counts: readonly number[]): Uint8Array {
-  const results = counts.map((rowsAffected) => ({ rowsAffected, lastInsertRowid: 0 }));
-  return encodeOutcome({ ok: true, index: 0, result: { type: 'statements', results } });
 }

@@ -93,11 +93,9 @@ describe('after a reload', () => {
     while ((await server.queryColumn(IDS)).length === 0) await pass(20);
     device.process.crash({ survives: () => false });
     const { sync } = await device.reload(() => (device.process.disk.syncMs = [1, 1]));
-    const conflicts: unknown[] = [];
-    sync.onConflict(({ expected, actual }) => conflicts.push({ expected, actual }));
     await device.synced();
     await pass(100);
-    expect(conflicts).toEqual([{ expected: [1], actual: [0] }]);
+    expect(await sync.rejected()).toMatchObject([{ error: { code: 'CONFLICT' } }]);
   });
 
   test('a confirmed write is shown offline, although no checkpoint has it yet', async () => {

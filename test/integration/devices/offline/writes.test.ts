@@ -279,18 +279,47 @@ describe('a rejected write', () => {
 
 test('a write that changes another number of rows is reported as a conflict, or rejected with expect', async () => {
   const { server, device, db, sync, pass } = await withDevice(ANY_SIZE);
+  await db.execute(ADD, ['b', 'two']);
   await (await db.execute(ADD, ['a', 'one'])).confirmed;
   await device.disconnect();
   const conflicts: ConflictingWrite[] = [];
   sync.onConflict((write) => conflicts.push(write));
-  const sql = "UPDATE todos SET done = 1 WHERE id = 'a'";
+  const sql = 'UPDATE todos SET done = 1';
   await db.execute(sql);
-  const strict = await db.txn([{ sql, expect: { rowsAffected: 1 } }]);
-  await server.execute('DELETE FROM todos');
+  const strict = await db.txn([{ sql, expect: { rowsAffected: 2 } }]);
+  await server.execute("DELETE FROM todos WHERE id = 'a'");
   device.reconnect();
   expect(await errorOf(strict.confirmed)).toMatchObject({ code: 'EXPECTATION_FAILED' });
   await pass(100);
-  expect(conflicts).toMatchObject([{ statements: [{ sql }], expected: [1], actual: [0] }]);
+  expect(conflicts).toMatchObject([{ statements: [{ sql }], expected: [2], actual: [1] }]);
+});
+
+test('an edit of a deleted row is kept as a rejected write, but a write that loses no input is not', async () => {
+  const { server, device, db, pass } = await withDevice(ANY_SIZE);
+  await (await db.execute(ADD, ['a', 'one'])).confirmed;
+  await device.disconnect();
+  const sql = "UPDATE todos SET title = ? WHERE id = 'a'";
+  const script = "WITH one AS (SELECT 'a') UPDATE todos SET title = 'third' WHERE id IN one";
+  const { confirmed } = await db.execute(sql, ['first']);
+  await db.txn([{ sql: 'SELECT 1' }, { sql, params: ['second'] }]);
+  await db.batch(`${script}; ${script}`);
+  await db.execute("UPDATE todos SET title = '' WHERE id = 'none'");
+  await db.execute("DELETE FROM todos WHERE id = 'a'");
+  await db.execute(
+    "INSERT INTO todos (id, title) VALUES ('b', '') ON CONFLICT DO UPDATE SET done = 1 WHERE 0",
+  );
+  await server.batch("DELETE FROM todos; INSERT INTO todos (id, title) VALUES ('b', '')");
+  device.reconnect();
+  expect(await errorOf(confirmed)).toMatchObject({ code: 'CONFLICT', outcome: 'not-applied' });
+  await device.synced();
+  await pass(100);
+  const { sync } = await device.reload();
+  expect((await sync.rejected()).map(({ statements }) => statements.at(-1))).toEqual([
+    { sql, params: ['first'] },
+    { sql, params: ['second'] },
+    { sql: `${script}; ${script}` },
+  ]);
+  expect(sync.status()).toMatchObject({ pending: 0, rejected: 3 });
 });
 
 test('each write is its own transaction in the change feed', async () => {

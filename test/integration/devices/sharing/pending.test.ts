@@ -179,7 +179,7 @@ test("a cascade that resets the change feed also reaches the other group's devic
 });
 
 describe('conflicts', () => {
-  /** Reconnects, and returns the reports before that of a last call, which always has one. */
+  /** Reconnects, and returns the rejections, and the conflicts before that of a last call, which always has one. */
   async function reported({
     device,
     server,
@@ -187,17 +187,19 @@ describe('conflicts', () => {
     const { client, sync } = device.node;
     const conflicts: ConflictingWrite[] = [];
     sync.onConflict((conflict) => void conflicts.push(conflict));
-    await client.act('edit', { group: 'c', id: 'c1' });
+    await client.act('clear', { group: 'c' });
     await server.execute("DELETE FROM items WHERE id = 'c1'");
     await device.drain();
-    await device.until(() => conflicts.at(-1)?.args?.id === 'c1');
-    expect(await sync.rejected()).toEqual([]);
-    return conflicts
-      .slice(0, -1)
-      .map(({ action, expected, actual }) => `${action} ${expected} ${actual}`);
+    await device.until(() => conflicts.at(-1)?.action === 'clear');
+    return [
+      ...(await sync.rejected()).map(({ action, error }) => `${action} ${error.code}`),
+      ...conflicts
+        .slice(0, -1)
+        .map(({ action, expected, actual }) => `${action} ${expected} ${actual}`),
+    ];
   }
 
-  test('an edit of a deleted row is reported for its statement, also after a lost response', async () => {
+  test('an edit of a deleted row is rejected, or else reported for its statement, also after a lost response', async () => {
     const setup = await offline();
     const { client, server, device } = setup;
     await client.act('edit', { group, id: 'a1' });
@@ -208,7 +210,7 @@ describe('conflicts', () => {
     await server.execute("DELETE FROM items WHERE list = 'a'");
     let losses = 1;
     device.intercept = (kind, bytes) => (kind === 'upload' && losses-- > 0 ? null : bytes);
-    expect(await reported(setup)).toEqual(['edit 1 0', 'move 1 0', 'editTwo 1,0,1 1,0,0']);
+    expect(await reported(setup)).toEqual(['edit CONFLICT', 'move 1 0', 'editTwo 1,0,1 1,0,0']);
     expect(await confirmed).toMatchObject({ rowsAffected: 0, rows: [] });
   });
 
@@ -235,7 +237,7 @@ describe('conflicts', () => {
     await server.execute("DELETE FROM items WHERE id = 'a2'");
     const actions = { ...DEFINITION.actions, edit: action('id', ['SELECT 1', EDIT]) };
     await server.share({ ...DEFINITION, version: 2, actions });
-    expect(await reported(setup)).toEqual(['edit 1 0', 'editTwo 1,0,1 1,0,0']);
+    expect(await reported(setup)).toEqual(['edit CONFLICT', 'editTwo 1,0,1 1,0,0']);
   });
 });
 
