@@ -8,7 +8,7 @@ rule_files:
 
 scrape_configs:
   - job_name: quorlite
-    # A token with read access, in a file next to this one.
+    # In this directory, run: quorlite token create prometheus --read --tables none > quorlite.token
     authorization: { credentials_file: quorlite.token }
     # Uncomment for TLS. `quorlite tls ca` prints the contents of ca.pem.
     # scheme: https

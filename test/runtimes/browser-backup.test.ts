@@ -46,6 +46,11 @@ test.skipIf(NO_CHROMIUM !== null)(
     await first.locator('#backup').click();
     const backup = await (await download).path();
 
+    await first.evaluate('globalThis.alert = (text) => (globalThis.problem = text); null');
+    await first.evaluate(`db.counter('invoices').add()`);
+    await first.evaluate(`document.querySelector('#backup').onclick()`);
+    expect(await first.evaluate('globalThis.problem')).toMatch(/No backup.*invoices/);
+
     const second = await openProfile();
     await second.evaluate(`db.execute('CREATE TABLE later (a)')`);
     await second.evaluate('globalThis.alert = (text) => (globalThis.problem = text); null');

@@ -102,6 +102,9 @@ test.skipIf(missing !== '')(
     const read = `quorlite sql https://10.0.0.1:4001 --tls ca=monitoring/ca.pem --token ${token} -c 'SELECT * FROM notes'`;
     expect(await new Script(desk, read, place).done()).toContain(NOTE);
 
+    const scraper = read.replace(token, 'file:monitoring/quorlite.token');
+    expect(await new Script(desk, `${scraper} || true`, place).done()).toContain('FORBIDDEN');
+
     const plain = await new Script(desk, 'curl -s http://10.0.0.2:4001/sent-plain').done();
     expect(plain).toContain('requires TLS');
     await wire.says(/sent-plain/);

@@ -237,21 +237,24 @@ describe('a webhook', LONG, () => {
 describe('the job queue of the guide', LONG, () => {
   /**
    * Starts a process with the guide's code and a short lease. With `waits`, its handler blocks
-   * until a line arrives on stdin.
+   * until a line arrives on stdin. With `locks`, each job takes a lock, and its commit is slow.
    */
-  function startWorker(name: string, waits: boolean): ChildProcess {
+  function startWorker(name: string, waits: boolean, locks = false): ChildProcess {
     const [queue] = fencedBlocks('docs/guides/jobs.md')[0]!.code.split(
       "await db.execute('CREATE TABLE greeted",
     );
     const code = `${queue!.replace('30_000', '1500').replace(/connect\(.*\)/, `connect(${JSON.stringify(cluster.urls)})`)}
       console.log('ready');
       const stop = new AbortController();
-      await work(async ({ payload }) => {
+      const { txn } = db;
+      if (${locks}) db.txn = (...call) => sleep(200).then(() => txn(...call));
+      const lock = ${locks} ? ({ payload }) => payload : undefined;
+      await work({ lock, async handle({ payload }) {
         console.log('has ' + payload);
         if (payload === 'bad') throw new Error('no');
         if (${waits}) await new Promise((go) => process.stdin.once('data', go)).then(() => stop.abort());
         return [{ sql: 'INSERT INTO done VALUES (?, ?)', params: [payload, '${name}'] }];
-      }, stop.signal);
+      } }, stop.signal);
       console.log('over');`;
     const program = transformSync(code, { loader: 'ts' }).code;
     const worker = spawn(process.execPath, ['--input-type=module', '-e', program], { cwd: ROOT });
@@ -259,8 +262,8 @@ describe('the job queue of the guide', LONG, () => {
     return worker;
   }
 
-  async function holding(payload: string): Promise<ChildProcess> {
-    const worker = startWorker('unlucky', true);
+  async function holding(payload: string, locks = false): Promise<ChildProcess> {
+    const worker = startWorker('unlucky', true, locks);
     await lineOf(worker, /ready/);
     await Promise.all([
       lineOf(worker, /has /),
@@ -269,8 +272,19 @@ describe('the job queue of the guide', LONG, () => {
     return worker;
   }
 
+  beforeAll(() => db.execute('CREATE TABLE done (payload, worker)').then(() => {}));
+
+  test("holds a job's lock until its statements have committed", async () => {
+    const worker = await holding('account', true);
+    const over = lineOf(worker, /over/);
+    worker.stdin!.write('\n');
+    const lock = await db.lock('account', { waitMs: 60_000 });
+    const { rows } = await db.execute('DELETE FROM done RETURNING payload');
+    await Promise.all([lock.release(), over]);
+    expect(rows).toEqual([{ payload: 'account' }]);
+  });
+
   test('does each job once, though one worker is killed and one is paused beyond its lease', async () => {
-    await db.execute('CREATE TABLE done (payload, worker)');
     const [killed, paused] = [await holding('killed'), await holding('paused')];
     killed.kill('SIGKILL');
     paused.kill('SIGSTOP');

@@ -140,7 +140,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     await expectTakeover(first, second);
   }, 60_000);
 
-  test("the guide's page opens without a network", async () => {
+  test("the guide's page opens without a network, and stores no response of an API", async () => {
     symlinkSync(BROWSER_FOLDER, join(folder, 'assets'));
     writeFileSync(join(folder, 'offline.js'), blockWith('clients.claim'));
     const script = blockWith('serviceWorker.register').replace(
@@ -155,6 +155,10 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     await tab.evaluate("node.client.execute('CREATE VIRTUAL TABLE words USING fts5(text)')");
     const kept = "caches.match('/assets/sqlite3-hot.wasm').then((file) => file !== undefined)";
     await eventually(() => tab.evaluate<boolean>(kept));
+    await tab.evaluate("fetch('/api/auth/token').then((response) => response.text())");
+    await (await profile.newPage()).goto(`${files.url}/account`);
+    for (const path of ['/api/auth/token', '/account'])
+      expect(await tab.evaluate(`caches.match('${path}').then(Boolean)`), path).toBe(false);
     // A hard reload bypasses the service worker.
     await tab.evaluate('delete globalThis.node');
     await (await profile.newCDPSession(tab)).send('Page.reload', { ignoreCache: true });
