@@ -60,10 +60,10 @@ export function throwWithCode(error: unknown): never {
 }
 
 function failureOf(error: QuorliteError): Failure {
-  const { sqliteCode, code, message, outcome } = error;
+  const { sqliteCode, code, outcome } = error;
   const original = {
     originalCode: sqliteCode ?? code,
-    originalMessage: sqliteCode ? message : messageWithDetails(error),
+    originalMessage: messageWithDetails(error),
   };
   const failure = {
     ...original,

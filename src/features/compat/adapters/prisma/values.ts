@@ -27,13 +27,17 @@ const DECLARED: readonly (readonly [RegExp, ColumnType])[] = [
   [/^TIME$/i, TYPE.time],
 ];
 
-/** Prisma passes values that JSON cannot represent as strings. */
+/**
+ * Prisma passes values that JSON cannot represent as strings. A number for an integer field binds as INTEGER, or `increment`
+ * would round beyond 2^53, and `divide` would store a fraction.
+ */
 export function toParameter(
   value: unknown,
   type: string | undefined,
   format: TimestampFormat,
 ): unknown {
   if (value instanceof Date) return stored(value, format);
+  if ((type === 'int' || type === 'bigint') && isInt64(value)) return BigInt(value);
   if (typeof value !== 'string') return value;
   switch (type) {
     case 'int':
@@ -53,6 +57,11 @@ export function toParameter(
     default:
       return value;
   }
+}
+
+/** A filter on an integer field may also have a fraction, or a bound such as `Number.MAX_VALUE`. */
+function isInt64(value: unknown): value is number {
+  return Number.isInteger(value) && Math.abs(value as number) < 2 ** 63;
 }
 
 function stored(date: Date, format: TimestampFormat): string | number {
