@@ -325,6 +325,18 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
       },
     );
 
+    test('the option lock is refused, and the error names addToCommit', async () => {
+      const lock = await project.client.lock('option');
+      await expect(db.transaction((tx) => add(tx, 'ada'), { lock } as never)).rejects.toMatchObject(
+        {
+          code: 'BAD_REQUEST',
+          message: expect.stringContaining('tx.addToCommit({ lock })'),
+        },
+      );
+      expect(await names()).toEqual([]);
+      await lock.release();
+    });
+
     test('a deferred transaction reports a conflict', async () => {
       const late = db.transaction(
         async (tx) => {

@@ -19,6 +19,7 @@ import { isClientError } from '../../../../util/error.ts';
 import { bytesOf } from '../../../../wire/parameter-input.ts';
 import type { SqlValue } from '../../../../wire/value.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
+import { refuseDates } from '../dates.ts';
 import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 
 interface Tagged {
@@ -88,6 +89,12 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
     return this.#send(values, ({ rows }) => rows);
   }
 
+  /** Called by `client.live`, which sends the query itself. */
+  override getQuery(): orm.Query {
+    refuseDates(this.query.params, 'drizzle');
+    return this.query;
+  }
+
   override mapRunResult(result: ArrayResult): unknown {
     return withObjects(result);
   }
@@ -132,6 +139,7 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
     logger?.logQuery(sql, params);
     if (written) for (const table of this.written ?? []) written.add(table);
     try {
+      refuseDates(params, 'drizzle');
       const asked = cache ? this.#runCached(sql, params) : this.#runner.run(sql, params);
       return map.call(this, withBuffers(await asked));
     } catch (error) {

@@ -8,7 +8,7 @@ import type { CommitOperation } from '../../../../client/interactive/contract.ts
 import { lastWins } from '../../../../client/rows.ts';
 import { withBuffers } from '../../../../runtime/buffers.ts';
 import type { ArrayResult, Connection, Runner } from '../connection.ts';
-import { throwAsSqlite } from '../sqlite-error.ts';
+import { runBatch } from './batch.ts';
 import { type Observers, Prepared, type QueryParts, withObjects } from './prepared.ts';
 import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
 import { requireDrizzle } from './version.ts';
@@ -52,9 +52,7 @@ export class Session<S extends Schema> extends core.SQLiteSession<
     const prepared = queries.map((query) =>
       (query as unknown as { _prepare(): Prepared })._prepare(),
     );
-    const statements = prepared.map((one) => one.getQuery());
-    for (const { sql, params } of statements) logger?.logQuery(sql, params);
-    const results = await connection.atomically(statements).catch(throwAsSqlite);
+    const results = await runBatch(connection, prepared, logger);
     const tables = prepared.flatMap((one) => one.written ?? []);
     if (tables.length > 0) await cache?.onMutate({ tables });
     return results.map((result, i) => prepared[i]!.mapResult(withBuffers(result), true));

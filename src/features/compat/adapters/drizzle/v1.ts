@@ -19,7 +19,9 @@ import {
   checkAdapterOptions,
   type Runner,
 } from '../connection.ts';
+import { refuseDates } from '../dates.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
+import { runBatch } from './batch.ts';
 import { runTransaction, type TransactionConfig, type TransactionScope } from './transactions.ts';
 import { requireDrizzle } from './version.ts';
 
@@ -70,6 +72,13 @@ class Prepared extends core.SQLiteAsyncPreparedQuery<core.PreparedQueryConfig & 
   declare private readonly executeMethod: core.SQLiteExecuteMethod;
   declare private readonly mapper: Mapper | undefined;
 
+  /** Called by `client.live`, which sends the query itself. */
+  override getQuery(): orm.Query {
+    const query = super.getQuery();
+    refuseDates(query.params, 'drizzle');
+    return query;
+  }
+
   /** Returns what the query would return outside a batch. */
   mapBatchResult(result: ArrayResult): unknown {
     if (this.executeMethod === 'run') return runResultOf(withBuffers(result));
@@ -106,8 +115,14 @@ class Session<R extends orm.AnyRelations> extends core.SQLiteAsyncSession<
     mapper?: Mapper,
   ): Prepared {
     const { logger, paramsInErrors } = this.#parts;
-    const send = (params: unknown[]): Promise<ArrayResult> =>
-      this.#runner.run(query.sql, params).then(withBuffers, throwAsSqlite);
+    const send = (params: unknown[]): Promise<ArrayResult> => {
+      try {
+        refuseDates(params, 'drizzle');
+      } catch (error) {
+        throwAsSqlite(error);
+      }
+      return this.#runner.run(query.sql, params).then(withBuffers, throwAsSqlite);
+    };
     const executors: core.SQLiteQueryExecutors<'async'> = {
       run: async (params) => runResultOf(await send(params)),
       all: async (params) => rowsOf(await send(params), mode),
@@ -219,9 +234,7 @@ export class QuorliteDatabase<
     const prepared = queries.map((query) =>
       (query as unknown as { _prepare(): Prepared })._prepare(),
     );
-    const statements = prepared.map((one) => one.getQuery());
-    for (const { sql, params } of statements) logger.logQuery(sql, params);
-    const results = await connection.atomically(statements).catch(throwAsSqlite);
+    const results = await runBatch(connection, prepared, logger);
     const mapped = results.map((result, i) => prepared[i]!.mapBatchResult(result));
     return mapped as BatchResponse<T>;
   }
