@@ -25,7 +25,7 @@ const table = sqliteTable('t', { a: integer() });
 const DATE = new Date('2030-01-02T03:04:05Z');
 const STORED_DATE = '2030-01-02 03:04:05';
 
-function kysely(client: Client): Kysely<{ t: { a: number | Date } }> {
+function kysely(client: Client): Kysely<{ t: { a: number | string } }> {
   return new Kysely({ dialect: new QuorliteDialect(client) });
 }
 
@@ -39,7 +39,7 @@ test('a new client makes each simple call in one request, and a write is one log
     (db) => d1(db).prepare(INSERT).bind(3).run(),
     (db) => d1(db).batch([4, 5].map((a) => d1(db).prepare(INSERT).bind(a))),
     (db) => drizzle(db).insert(table).values({ a: 6 }).returning(),
-    (db) => kysely(db).insertInto('t').values({ a: DATE }).execute(),
+    (db) => kysely(db).insertInto('t').values({ a: STORED_DATE }).execute(),
     (db) => db.counter('c').add(7),
     (db) => db.cache('c').set('k', 8),
     (db) => db.notify('news', 9),

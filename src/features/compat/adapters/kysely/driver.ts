@@ -36,6 +36,7 @@ import {
   outsideTransaction,
   requireMethod,
 } from '../connection.ts';
+import { refuseDates } from '../dates.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 
 const BEGIN = 'begin';
@@ -170,8 +171,9 @@ export class KyselyConnection
   async #execute<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {
     const { sql, parameters } = query;
     const takeLiveRows: (() => RawRows) | undefined = Reflect.get(query.query, TAKE_LIVE_ROWS);
-    if (takeLiveRows) return { rows: lastWins(withBuffers(takeLiveRows())) as R[] };
     try {
+      refuseDates(parameters, 'kysely');
+      if (takeLiveRows) return { rows: lastWins(withBuffers(takeLiveRows())) as R[] };
       if (sql === ADD_TO_COMMIT) {
         if (!this.#open) throw outsideTransaction();
         await this.#open.tx.addToCommit(parameters[0] as CommitOperation);
@@ -199,6 +201,7 @@ export class KyselyConnection
   ): AsyncIterableIterator<QueryResult<R>> {
     let rows: R[] = [];
     try {
+      refuseDates(query.parameters, 'kysely');
       for await (const row of await this.#rowsOf(query, options?.signal)) {
         for (const name in row) row[name] = asBuffer(row[name]!);
         if (rows.push(row as R) < chunkSize) continue;
