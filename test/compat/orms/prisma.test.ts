@@ -237,7 +237,7 @@ describe("compared with Prisma's libSQL adapter", () => {
         `typeof(${sql}) || ' ' || iif(typeof(${sql}) = 'real', printf('%.12g', ${sql}), hex(${sql}))`;
       const store = `INSERT INTO kinds (i, other) VALUES (?1, ?1)
       RETURNING ${shown('i')} AS i, ${shown('other')} AS bound, ${shown('1999 / other')} AS quotient`;
-      const data = { id: 5, on: true, at: new Date(1234), big: 7n, real: 2, price: '3', json: [1] };
+      const data = { id: 5, on: true, at: new Date(1234), big: 8n, real: 2, price: '3', json: [1] };
       const calls = {
         ...Object.fromEntries(
           Object.entries(values).map(([rule, value]) => [

@@ -79,7 +79,7 @@ function positions(value: unknown): { [name: string]: Case<Db>['run'] } {
     'write: upsert': (db) =>
       db
         .insertInto('t')
-        .values({ id: 1 })
+        .values({ id: 1, v: null })
         .onConflict((conflict) => conflict.column('id').doUpdateSet({ v: value }))
         .returningAll()
         .execute(),
