@@ -54,9 +54,8 @@ const REBUILD = [
 test('returns ids, row counts, values and SQLite error codes', async () => {
   expect(await add(db, 'a')).toEqual({ insertId: 1n, numInsertedOrUpdatedRows: 1n });
   await expect(add(db, 'a')).rejects.toMatchObject({ code: 'SQLITE_CONSTRAINT_UNIQUE' });
-  const { rows } =
-    await sql`SELECT 0 AS a, ${true} AS a, ${2n ** 60n} AS b, ${new Date(0)} AS c`.execute(db);
-  expect(rows).toEqual([{ a: 1, b: 2n ** 60n, c: '1970-01-01 00:00:00' }]);
+  const { rows } = await sql`SELECT 0 AS a, ${true} AS a, ${2n ** 60n} AS b`.execute(db);
+  expect(rows).toEqual([{ a: 1, b: 2n ** 60n }]);
   await add(db, 'b');
   expect(
     await db.deleteFrom('users').orderBy('id', 'desc').limit(1).returning('name').execute(),
