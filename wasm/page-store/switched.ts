@@ -23,6 +23,10 @@ export class SwitchedPages extends ScratchPages {
     this.#maxBytes = maxBytes;
   }
 
+  override get pageCount(): number {
+    return this.target.pageCount;
+  }
+
   override get pendingPageCount(): number {
     return this.target.pendingPageCount;
   }
