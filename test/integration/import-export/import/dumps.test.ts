@@ -197,6 +197,7 @@ test('a failure reports its line, and imports nothing', async () => {
 test('exceeded limits are reported up front, with the settings that would raise them', async () => {
   const { db } = await nodeWith();
   await db.settings.set({ maxPageCount: 100, entryBytes: 2 ** 21, valueBytes: 2 ** 21 });
+  await db.settings.set({ patternBytes: 256 });
   const input = bytes(`CREATE TABLE t (a, b CHECK (b NOT LIKE '${'p'.repeat(300)}'));
     UPDATE t SET a = '${'v'.repeat(1_100_000)}';\nINSERT INTO t VALUES (x'${'ab'.repeat(3e6)}', 'b');`);
   const said = await refusal(db.import(input));
