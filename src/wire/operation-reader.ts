@@ -22,6 +22,7 @@ import {
   STATEMENT_MANY,
 } from './operation.ts';
 import { readCommitPart } from './page-commit.ts';
+import { sampleOf } from './table-events.ts';
 import { readUploadedWrite, UPLOAD_HEAD } from './upload.ts';
 import { readParams } from './value.ts';
 
@@ -56,7 +57,8 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
     case 'connection':
       return { op: 'txn', slow: false, guard: undefined, statements: readLoggedStatements(input) };
     case 'pages': {
-      const statements = (readCommitPart(input).summary?.sql ?? []).map((sql) => statementOf(sql));
+      const { summary } = readCommitPart(input);
+      const statements = (summary ? sampleOf(summary) : []).map((sql) => statementOf(sql));
       return { op: 'txn', slow: false, guard: undefined, statements };
     }
     case 'upload':

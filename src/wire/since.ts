@@ -201,3 +201,5 @@ export const limitedJoins = 8;
 export const largeStatements = 8;
 /** With up to three voters, a follower's request confirms the leader for a read, and the leader announces its syncs. */
 export const followerQuorums = 8;
+/** A table cannot be dropped within an hour after its copy, if that would discard a change or child rows. */
+export const recentCopies = 8;

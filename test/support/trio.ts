@@ -232,6 +232,11 @@ export class Trio {
     return this.applyAt(1, commands);
   }
 
+  /** Advances the date of the next entries. */
+  skip(ms: number): void {
+    this.#wall += ms;
+  }
+
   /** Like `apply`, `elapsedMs` of replicated time after the previous entry. */
   applyAt(elapsedMs: number, commands: readonly (TestCommand | Operation)[]): CommandOutcome[] {
     const index = this.#log.length + 1;

@@ -86,7 +86,7 @@ function unsafeDrop(table: string, copy: string): QuorliteError {
     `DROP TABLE ${table} was not applied: ${copy} appears to be its replacement, and on its own this statement would run the ON DELETE actions of child tables`,
     {
       sqliteCode: 'SQLITE_AUTH',
-      hint: `send DROP TABLE and ALTER TABLE … RENAME in one transaction or script (with @libsql/client: batch(), migrate() or executeMultiple()), or name the copy new_${table}; to drop the table for good, put DROP TABLE between BEGIN and COMMIT`,
+      hint: `send DROP TABLE and ALTER TABLE … RENAME in one transaction or script (with @libsql/client: batch(), migrate() or executeMultiple()), or name the copy new_${table}; to drop the table for good, send CREATE TABLE ${quotedName(`${table}_saved`)} AS SELECT * FROM ${quotedName(table)} and DROP TABLE in one transaction`,
     },
   );
 }

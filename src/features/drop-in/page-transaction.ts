@@ -2,10 +2,12 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { PageCommitWriter } from '../../wire/page-commit-writer.ts';
+import { hasCopy, withTableEvents } from '../../wire/table-events.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Compiled } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import { IndexMarks } from './index-marks.ts';
+import { mayHaveEvents, TableEventLog } from './table-event-log.ts';
 import type { Task } from './task.ts';
 import { allRows, LocalTransaction, type Send, type Step } from './transaction.ts';
 import { WriteSummary } from './write-summary.ts';
@@ -18,6 +20,8 @@ const [BEFORE_BYTES, AFTER_BYTES] = [new Uint8Array(BEFORE.buffer), new Uint8Arr
 
 export class PageTransaction extends LocalTransaction {
   #summaries = new Map<ConnectedFile, WriteSummary>();
+  /** Null while the transaction has only ordinary row changes, which its summaries describe. */
+  #events: Map<ConnectedFile, TableEventLog> | null = null;
   readonly #onMarksChange = (): void => this.noteSchemaChange();
 
   #summaryOf(file: ConnectedFile): WriteSummary {
@@ -27,6 +31,23 @@ export class PageTransaction extends LocalTransaction {
     return summary;
   }
 
+  #eventsOf(file: ConnectedFile): TableEventLog {
+    this.#events ??= new Map();
+    let log = this.#events.get(file);
+    if (log === undefined) {
+      log = new TableEventLog(this.owner.local, file, this.#summaryOf(file).written);
+      this.#events.set(file, log);
+    }
+    return log;
+  }
+
+  override run(compiled: Compiled, step: Step): SqlValue[][] {
+    const rows = super.run(compiled, step);
+    if (compiled.kind === 'local' && !compiled.changesRows)
+      for (const file of this.owner.files) this.#eventsOf(file).addLocal(compiled);
+    return rows;
+  }
+
   protected write(compiled: Compiled, { values }: Pick<Step, 'values'>): SqlValue[][] {
     const { files } = this.owner;
     const { changesRows, facts, kind } = compiled;
@@ -34,11 +55,29 @@ export class PageTransaction extends LocalTransaction {
       if (changesRows && file.isWriter)
         IndexMarks.of(this.owner, file).beforeWrite(compiled, this.#onMarksChange);
     for (const file of files) IndexMarks.of(this.owner, file).refuseWrongIndexes(compiled);
-    const rows = this.#runSummarized(compiled, values);
+    const isLogged = this.#events !== null || mayHaveEvents(compiled);
+    const rows = isLogged
+      ? this.#runLogged(compiled, values)
+      : this.#runSummarized(compiled, values);
     if (changesRows || kind === 'vacuum' || facts.pragma) return rows;
     for (const file of files)
       if (file.isWriter) IndexMarks.of(this.owner, file).afterDefinition(compiled);
     return rows;
+  }
+
+  #runLogged(compiled: Compiled, values: Step['values']): SqlValue[][] {
+    const logs = this.owner.files
+      .filter(({ schema }) => compiled.writes(schema))
+      .map((file) => this.#eventsOf(file));
+    const finishes = logs.map((log) => log.begin(compiled));
+    let hasSucceeded = false;
+    try {
+      const rows = this.#runSummarized(compiled, values);
+      hasSucceeded = true;
+      return rows;
+    } finally {
+      for (const finish of finishes) finish(hasSucceeded);
+    }
   }
 
   #runSummarized(compiled: Compiled, values: Step['values']): SqlValue[][] {
@@ -71,17 +110,22 @@ export class PageTransaction extends LocalTransaction {
     this.forbidReplay();
     if (file.isWriter) IndexMarks.of(this.owner, file).beforeWrite(null, this.#onMarksChange);
     this.#summaryOf(file).isUnknown = true;
+    this.#eventsOf(file).addUnknownWrites();
   }
 
   protected mark(): () => void {
     const marks = new Map([...this.#summaries.values()].map((one) => [one, one.mark()]));
+    const logs =
+      this.#events && new Map([...this.#events.values()].map((log) => [log, log.mark()]));
     return () => {
+      for (const log of this.#events?.values() ?? []) log.undo(logs?.get(log) ?? 0);
       for (const summary of this.#summaries.values()) summary.undo(marks.get(summary) ?? 0);
     };
   }
 
   protected forget(): void {
     this.#summaries = new Map();
+    this.#events = null;
   }
 
   /**
@@ -103,7 +147,8 @@ export class PageTransaction extends LocalTransaction {
     this.outlivesRollback = this.hasChangedSchema = false;
     for (const file of files) {
       // VACUUM commits by itself.
-      const isDue = file.pages.isDirty || (checksLock && file.lock?.isExclusive);
+      const isDue =
+        file.pages.isDirty || this.#hasCopy(file) || (checksLock && file.lock?.isExclusive);
       if (isDue && file.isWriter && !this.applied.has(file)) yield* this.#send(file, send);
     }
     for (const [file, index] of this.applied) file.continueAfter(index);
@@ -142,14 +187,22 @@ export class PageTransaction extends LocalTransaction {
       this.#addChange(file, page, writer);
       if (writer.isFull) after = yield* send(file, writer.takePart(after), false);
     }
-    const summary = this.#summaryOf(file).finish();
+    const events = this.#events?.get(file)?.events;
+    const written = this.#summaryOf(file).finish();
+    const summary = events ? withTableEvents(written, events) : written;
     let last = writer.takeLast(after, summary);
     if (last === null) {
       after = yield* send(file, writer.takePart(after), false);
       last = writer.takeLast(after, summary)!;
     }
     const index = yield* send(file, last, true);
-    if (changed.length > 0) this.applied.set(file, index);
+    if (changed.length > 0 || this.#hasCopy(file)) this.applied.set(file, index);
+  }
+
+  /** The copy of an empty table changes no page, but the cluster must record it. */
+  #hasCopy(file: ConnectedFile): boolean {
+    const log = this.#events?.get(file);
+    return log !== undefined && hasCopy(log.events);
   }
 
   #addChange({ pages, pinned }: ConnectedFile, page: number, writer: PageCommitWriter): void {

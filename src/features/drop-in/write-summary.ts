@@ -130,6 +130,12 @@ export class WriteSummary {
     this.#pending.clear();
   }
 
+  /** The tables that its statements have written so far. */
+  get written(): string[] {
+    this.#collect();
+    return [...this.#written];
+  }
+
   mark(): number {
     return this.#capture?.count ?? 0;
   }

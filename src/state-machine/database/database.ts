@@ -837,11 +837,13 @@ export class Database {
   setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
     // Compiled statements depend on whether the row hook is installed. Below level 3, a statement can
     // leave something in the TEMP database of the replicas that have not restarted since.
-    const isInstanceStale = capture !== this.context.capture || level !== this.context.level;
+    const hasNewLevel = level !== this.context.level;
+    const isInstanceStale = capture !== this.context.capture || hasNewLevel;
     if (isInstanceStale) this.#transaction.dropInstance();
     this.context.capture = capture;
     this.context.settings = settings;
     this.context.level = level;
+    if (hasNewLevel) this.context.hooks = statementHooksOf(this.context);
     this.#transaction.setSettings(settings);
   }
 

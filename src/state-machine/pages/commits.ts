@@ -24,6 +24,7 @@ import {
   readRanges,
 } from '../../wire/page-commit.ts';
 import * as Since from '../../wire/since.ts';
+import { hasCopy, tableEventsOf } from '../../wire/table-events.ts';
 import type { Capture } from '../capture/capture.ts';
 import { hasDamagedSchema, schemaFuelOf, schemaTooLarge } from '../database/schema-limit.ts';
 import { isSchemaChange } from '../database/statement-facts.ts';
@@ -31,6 +32,7 @@ import type { TableMarks } from '../database/table-marks.ts';
 import type { Modules } from '../modules/dispatch.ts';
 import type { AdmittedEntry } from '../sessions/admission.ts';
 import { engineLimits, type Settings } from '../settings/state.ts';
+import { noteAfterPages } from '../steps/statement-hooks.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import type { StagedCommit } from './staged.ts';
 
@@ -77,7 +79,8 @@ export class PageCommits {
   }
 
   /** Writes the outcome of the entry's command. Returns whether the schema may have changed. */
-  *apply({ input, starts, ends, outcomes }: AdmittedEntry, index: LogIndex): Sliced<boolean> {
+  *apply(entry: AdmittedEntry, index: LogIndex): Sliced<boolean> {
+    const { input, starts, ends, outcomes } = entry;
     const { store } = this.#target;
     let isWriting = false;
     try {
@@ -93,12 +96,14 @@ export class PageCommits {
       const sizes = this.#check(part, index);
       outcomes[0] = { ok: true, index, result: { type: 'done' } };
       // The holder of an exclusive lock sends such a commit to learn that it still has the lock.
-      if (part.after === 0 && part.patches.length === 0 && sizes.pageCount === sizes.basePages)
-        return false;
+      const isEmpty =
+        part.after === 0 && part.patches.length === 0 && sizes.pageCount === sizes.basePages;
+      if (isEmpty && !this.#hasCopy(part)) return false;
       if (part.after === 0) yield* this.dropStaged();
       this.#target.closeWriter();
       isWriting = true;
-      if (part.summary !== null) return yield* this.#commit(part, part.summary, sizes, index);
+      if (part.summary !== null)
+        return yield* this.#commit(part, part.summary, sizes, index, entry.header.wall);
       yield* this.#stage(part, sizes, index);
     } catch (error) {
       // A local failure must not become a replicated result.
@@ -108,6 +113,12 @@ export class PageCommits {
       outcomes[0] = { ok: false, index, error };
     }
     return false;
+  }
+
+  /** The copy of an empty table changes no page, but must be recorded. */
+  #hasCopy({ summary }: CommitPart): boolean {
+    const { level } = this.#target.settings;
+    return level >= Since.recentCopies && summary !== null && hasCopy(tableEventsOf(summary) ?? []);
   }
 
   *dropStaged(): Sliced<void> {
@@ -204,8 +215,11 @@ export class PageCommits {
     summary: CommitSummary,
     sizes: Sizes,
     index: LogIndex,
+    wall: number,
   ): Sliced<boolean> {
-    const { store, tables, staged, capture } = this.#target;
+    const { store, tables, staged, capture, settings } = this.#target;
+    const isReplacement = base.hash === '';
+    const note = noteAfterPages(settings.level, tables.note, isReplacement ? null : summary, wall);
     const { pageCount } = sizes;
     const cookie = headerField(this.#header(), HEADER.schemaCookie);
     const input = new ByteReader(patches);
@@ -221,7 +235,6 @@ export class PageCommits {
     const problem = pageCount === 0 ? null : headerProblem(header, pageCount);
     if (problem !== null) throw badRequest(`the database was not changed, because ${problem}`);
     const written = summary.tables.map((name) => name.toLowerCase());
-    const isReplacement = base.hash === '';
     const changesSchema =
       isReplacement ||
       summary.changesSchema ||
@@ -235,6 +248,7 @@ export class PageCommits {
     if (staged !== undefined) this.#target.openModules().setStagedCommit(null);
     tables.begin();
     tables.changed(written, index);
+    tables.note = note;
     // The names are the sender's, and need not exist. One mark for the whole schema replaces them.
     if (changesSchema || tables.exceeds(pageCount)) tables.schemaChanged(index);
     tables.somethingChanged(index);

@@ -298,9 +298,8 @@ describe('Hrana', () => {
     },
   );
 
-  test('a lone DROP TABLE cascades beside a backup and a similar table', async () => {
+  test('a lone DROP TABLE cascades beside a similar table', async () => {
     const others = [
-      'CREATE TABLE backup AS SELECT * FROM p',
       'CREATE TABLE tags (id INTEGER PRIMARY KEY, name)',
       "INSERT INTO tags VALUES (1, 'x'), (2, 'y')",
     ];
@@ -320,14 +319,17 @@ describe('a rebuild in separate Hrana requests', () => {
   const send = (...texts: string[]) => inOrder((text) => alone(execute(text)), texts);
   const EDIT = "UPDATE p SET name = 'z'";
 
-  test('may edit the old table', async () => {
-    expect(await send(create, copy, EDIT, DROP, rename)).toBeUndefined();
-    expect(await node.client.queryColumn('SELECT name FROM p')).toEqual(['a', 'b']);
+  test('needs the rename with the drop of a parent table, also in a transaction', async () => {
+    await send(create, copy);
+    const refusal = { message: expect.stringContaining('rows of c') };
+    expect(await inOrder(httpStream(), ['BEGIN', DROP, 'COMMIT'])).toMatchObject(refusal);
+    expect(await inOrder(httpStream(), ['BEGIN', DROP, rename, 'COMMIT'])).toBeUndefined();
+    expect([await isRebuilt(), await children()]).toEqual([true, [1, 2]]);
   });
 
   test.each<[string, () => Promise<unknown>]>([
     ['the embedded client', () => node.client.execute(EDIT)],
-    ['another Hrana client', () => send(`${EDIT} WHERE id = 1`)],
+    ['Hrana', () => send(EDIT)],
     ['a transaction', () => inOrder(httpStream(), ['BEGIN', `${EDIT} WHERE id = 1`, 'COMMIT'])],
   ])('is refused after a write of %s', async (_, write) => {
     await send(create, copy);

@@ -117,6 +117,7 @@ class LogRun {
       if (i % RUNS_PER_CLOCK_CHECK === 0 && context.slicer.due()) yield;
     }
     context.finish();
+    context.hooks?.check();
     refuseDanglingKeys(context);
     const hasDefined = this.#cookie !== null && this.#cookie !== context.writer.schemaVersion();
     if (hasDefined && this.#quoted !== null) {
@@ -258,6 +259,8 @@ class LogRun {
       ? enforceScope(writer, statement, scope, context.index, context.level)
       : null;
     const written = text.written(statement, context.schema);
+    const hooks = statement.readonly ? undefined : context.hooks;
+    hooks?.before(statement, text, written, text.effect);
     capture?.before(statement, text.effect, context);
     const captured = capture?.count ?? 0;
     if (counters !== null) {
@@ -283,9 +286,11 @@ class LogRun {
     if (failure !== null && evasion !== null) refusePartialTrigger(evasion, failure);
     const changes = writer.changes();
     if (log.hasOutcome) this.#compare(failure, changes, this.#digest?.value ?? 0);
-    if (failure === null) capture?.after(written, writer.totalChanges() !== before);
+    const hasChangedRows = writer.totalChanges() !== before;
+    if (failure === null) capture?.after(written, hasChangedRows);
     else capture?.afterFailure(failure, captured, written, changes);
     if (!statement.readonly) context.recordWrites(written);
+    hooks?.after(hasChangedRows);
     if (text.effect === 'none') context.schema++;
   }
 

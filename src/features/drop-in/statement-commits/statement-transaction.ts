@@ -4,6 +4,8 @@
  */
 
 import { SQLITE } from '../../../../wasm/sqlite/codes.ts';
+import { tableChangeAt } from '../../../sql/rebuilds.ts';
+import { createdBy } from '../../../state-machine/steps/rebuild/statement-events.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import {
   encodeConnectionLog,
@@ -30,6 +32,8 @@ import { copyTempObjects, refuseLocalObjects, type TempCopies } from './local-ob
 
 const COUNTER_FUNCTIONS = ['last_insert_rowid', 'changes', 'total_changes'];
 const DEFER_OFF = 'PRAGMA defer_foreign_keys = OFF';
+/** Shows the rebuild guard that the transaction has created a table. TEMP tables are sent only when a write reads them. */
+const CREATION = ['CREATE TEMP TABLE "a rebuild" (a)', 'DROP TABLE temp."a rebuild"'];
 const ONE_CHANGE: LoggedOutcome = { errorCode: 0, changes: 1, rows: [] };
 const NO_COPIES: TempCopies = new Map();
 
@@ -38,6 +42,7 @@ export class StatementTransaction extends LocalTransaction {
   #log: LoggedStatement[] = [];
   #copies = NO_COPIES;
   #areCopiesStale = false;
+  #hasCreatedTemp = false;
 
   override run(compiled: Compiled, step: Step): SqlValue[][] {
     const rows = super.run(compiled, step);
@@ -45,7 +50,10 @@ export class StatementTransaction extends LocalTransaction {
     if (compiled.facts.pragma?.name === 'defer_foreign_keys') {
       const isOff = !(step.settings & Setting.deferForeignKeys);
       if (isOff && this.#log.length > 0) this.#logOwn(step, DEFER_OFF);
-    } else if (compiled.kind === 'local') this.#areCopiesStale = true;
+    } else if (compiled.kind === 'local') {
+      this.#areCopiesStale = true;
+      this.#hasCreatedTemp ||= !compiled.changesRows && createdBy(step.sql) !== null;
+    }
     return rows;
   }
 
@@ -57,6 +65,8 @@ export class StatementTransaction extends LocalTransaction {
       compiled.checkedNames = local.applicationNames.size;
     }
     if (compiler.hasLocalSchemas) this.#copyTempObjects(step);
+    if (this.#hasCreatedTemp && tableChangeAt(step.sql)?.verb === 'drop')
+      for (const sql of CREATION) this.#logOwn(step, sql);
     const { functions } = facts;
     const usesCounters = functions.size > 0 && COUNTER_FUNCTIONS.some((one) => functions.has(one));
     const counters = usesCounters ? countersOf(local) : null;
@@ -140,7 +150,7 @@ export class StatementTransaction extends LocalTransaction {
   protected forget(): void {
     this.#log = [];
     this.#copies = NO_COPIES;
-    this.#areCopiesStale = false;
+    this.#areCopiesStale = this.#hasCreatedTemp = false;
   }
 
   *commit(send: Send, checksLock: boolean): Task<void> {

@@ -1,4 +1,4 @@
-/** A table rebuild loses no write, and a migration that loses none runs. Every kind of replica must agree. */
+/** The rule of table rebuilds, for every kind of command and table. Every kind of replica must agree. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectionLog } from '../../../../test/support/connection-logs.ts';
 import { execute, type TestCommand } from '../../../../test/support/entries.ts';
@@ -16,15 +16,11 @@ import type { Operation } from '../../../wire/operation.ts';
 const SCHEMA = [
   'CREATE TABLE users (id INTEGER PRIMARY KEY)',
   'CREATE TABLE t (id INTEGER PRIMARY KEY, item TEXT, owner REFERENCES users ON DELETE SET NULL)',
-  'CREATE TABLE inbox (item)',
-  'CREATE TRIGGER deliver AFTER INSERT ON inbox BEGIN INSERT INTO t (item) VALUES (new.item); END',
   'INSERT INTO users VALUES (1)',
   "INSERT INTO t VALUES (1, 'tea', 1), (2, 'jam', NULL)",
 ];
 const CREATE = 'CREATE TABLE new_t (id INTEGER PRIMARY KEY, item TEXT NOT NULL, owner)';
 const COPY = 'INSERT INTO new_t SELECT * FROM t';
-/** The rows of this copy never equal those of the table. */
-const CONVERT = 'INSERT INTO new_t SELECT id, upper(item), owner FROM t';
 const INSERT = "INSERT INTO t (item) VALUES ('cake')";
 const [DROP, RENAME] = ['DROP TABLE t', 'ALTER TABLE new_t RENAME TO t'];
 const REFUSED = 'SQL_NOT_ALLOWED';
@@ -44,11 +40,15 @@ function batch(atomic: boolean, ...statements: string[]): Operation {
   return { op: 'batch', sql: statements.join(';\n'), atomic };
 }
 
-/** Opens a session, and returns the function that makes its commands. */
-function client(session: number): (sql: string, params?: number[]) => TestCommand {
-  succeed({ op: 'openSession', session });
-  let sequence = 0;
-  return (sql, params) => ({ operation: execute(sql, params), session, sequence: ++sequence });
+function named(name: string, ...statements: string[]): string[] {
+  return statements.map((sql) => sql.replace('new_t', name));
+}
+
+/** The statement that the refusal of `DROP TABLE table` recommends for dropping it regardless. */
+function advisedFor(table: string): string {
+  const [outcome] = trio.apply(execute(`DROP TABLE ${table}`));
+  expect(outcome).toMatchObject({ error: { code: REFUSED, outcome: 'not-applied' } });
+  return /send (CREATE .*) and the drop/.exec(outcome!.ok ? '' : outcome!.error.message)![1]!;
 }
 
 const items = (): unknown => select('SELECT group_concat(item) FROM t');
@@ -58,77 +58,105 @@ afterEach(() => {
   trio.close();
 });
 
-describe('across commands', () => {
-  it("refuses the drop after each kind of another writer's change", () => {
-    start(...SCHEMA);
+describe('a drop is refused', () => {
+  it('after each kind of change, whoever has sent it', () => {
+    start(
+      ...SCHEMA,
+      'CREATE TABLE inbox (item)',
+      'CREATE TRIGGER deliver AFTER INSERT ON inbox BEGIN INSERT INTO t (item) VALUES (new.item); END',
+    );
     for (const change of [
       INSERT,
-      "UPDATE t SET item = 'pie' WHERE id = 2",
-      execute('UPDATE t SET item = ?', ['bun']),
+      "UPDATE t SET item = 'pie'",
+      execute('UPDATE t SET item = ? WHERE id = 2', ['bun']),
       'DELETE FROM t WHERE id = 2',
       "INSERT INTO inbox VALUES ('by trigger')",
       'DELETE FROM users',
       { op: 'txn', statements: [{ sql: INSERT }] } satisfies Operation,
+      'DELETE FROM t',
     ]) {
-      succeed(CREATE, COPY, change, 'CREATE INDEX by_item ON new_t (item)');
+      succeed(CREATE, COPY, change);
       expect(each(DROP, 'DROP TABLE new_t')).toEqual([REFUSED, 'ok']);
     }
   });
 
-  it.each([
-    't.* FROM users, t',
-    't.* FROM (SELECT 1, 2 ORDER BY 1, 2) AS x, main.t',
-    't.* FROM users JOIN users AS u USING (id), json_each(1), t',
-    't.* FROM (t JOIN users)',
-    '* FROM ((t))',
-    '* FROM (WITH x AS (SELECT 1) SELECT t.* FROM x, t)',
-    '* FROM all_t',
-  ])('watches a copy by SELECT %s', (query) => {
+  it('for each form of copy', () => {
     start(...SCHEMA, 'CREATE VIEW all_t AS SELECT * FROM t');
-    succeed(CREATE, `INSERT INTO new_t SELECT ${query}`, INSERT);
+    for (const [name, ...copying] of [
+      ['n', 'CREATE TABLE n AS SELECT * FROM t'],
+      ['n', ...named('n', CREATE, `${COPY} WHERE item NOT NULL`)],
+      ['n', ...named('n', CREATE, "INSERT INTO new_t VALUES (0, 'seed', NULL)", COPY)],
+      ['new_t', CREATE, 'INSERT INTO new_t SELECT t.* FROM users, t'],
+      ['new_t', CREATE, 'INSERT INTO new_t SELECT * FROM all_t'],
+      ['new_t', CREATE, execute(`${COPY} WHERE id < ?`, [9])],
+    ] as [string, ...Sent[]][]) {
+      succeed(...copying, INSERT);
+      expect(each(DROP, `DROP TABLE ${name}`), `${copying}`).toEqual([REFUSED, 'ok']);
+    }
+  });
+
+  it.each([
+    ['VIRTUAL TABLE # USING fts5(a)', "('tea')"],
+    ['VIRTUAL TABLE # USING rtree(id, low, high)', '(NULL, 1, 2)'],
+    ['TABLE # (a PRIMARY KEY) WITHOUT ROWID', '(random())'],
+    ['TABLE # (a)', "('equal')"],
+  ])('for a %s, until it is copied again', (definition, row) => {
+    const [create, insert] = [`CREATE ${definition}`, `INSERT INTO t VALUES ${row}`];
+    start(create.replace('#', 't'), insert);
+    succeed(create.replace('#', 'new_t'), COPY, insert);
     expect(each(DROP)).toEqual([REFUSED]);
+    succeed(batch(true, 'DELETE FROM new_t', COPY, DROP, RENAME));
+    expect(select('SELECT count(*) FROM t')).toEqual([[2]]);
   });
 
-  it.each(['temporary_t', 'tmp_t', 'temp_t', 'next_t', 't_tmp', 't2'])(
-    'watches a copy named %s',
-    (name) => {
-      start(...SCHEMA);
-      succeed(CREATE.replace('new_t', name), COPY.replace('new_t', name), INSERT);
-      expect(each(DROP)).toEqual([REFUSED]);
-    },
-  );
-
-  it('does not take a column or a foreign key for a source', () => {
-    start(...SCHEMA, 'DROP TABLE inbox', 'CREATE TABLE other (t)', 'INSERT INTO other VALUES (1)');
-    succeed('CREATE TABLE new_t (a, b REFERENCES t)');
-    succeed('INSERT INTO new_t SELECT max(1, t), t FROM other GROUP BY 2, t ORDER BY 1, t', INSERT);
-    succeed('DELETE FROM new_t', DROP);
-  });
-
-  it("counts a driver's commit as a change, and never refuses one", () => {
-    start(...SCHEMA, 'DROP TABLE inbox');
-    const commit = (sql: string) => ({ operation: connectionLog(trio.live.applied.index, [sql]) });
-    succeed(CREATE, COPY);
-    succeed(commit(INSERT));
-    expect(each(DROP)).toEqual([REFUSED]);
-    succeed(commit(DROP));
-  });
-
-  it('says what to do, and both remedies work', () => {
+  it('after a change of a column that has moved to another table', () => {
     start(...SCHEMA);
-    succeed('DROP TABLE inbox', CREATE, COPY, INSERT);
-    expect(trio.apply(execute(DROP))[0]).toMatchObject({
-      error: {
-        outcome: 'not-applied',
-        message: expect.stringMatching(/not applied.*drop new_t and run.*rename new_t to t_saved/),
-      },
-    });
-    succeed('DROP TABLE new_t', CREATE, COPY, DROP, RENAME);
-    expect(items()).toEqual([['tea,jam,cake']]);
-    succeed(CREATE, COPY, INSERT, 'ALTER TABLE new_t RENAME TO t_saved', DROP);
+    succeed('CREATE TABLE items AS SELECT id, item FROM t', 'CREATE TABLE new_t (id, owner)');
+    succeed('INSERT INTO new_t SELECT id, owner FROM t', "UPDATE t SET item = 'x' WHERE id = 1");
+    expect(each(DROP)).toEqual([REFUSED]);
   });
 
-  it('orders the commands of one entry, also when a later failure repeats them', () => {
+  it('after a second copy that may lack the change', () => {
+    start(...SCHEMA);
+    const update = "UPDATE t SET item = 'x' WHERE id = 1";
+    for (const steps of [
+      [`${COPY} WHERE id < 2`, update, `${COPY} WHERE id >= 2`],
+      [COPY, update, COPY.replace('INSERT', 'INSERT OR IGNORE')],
+      [COPY, update, 'INSERT INTO users SELECT count(*) + 9 FROM t'],
+      [COPY, 'DELETE FROM t WHERE id = 2', COPY.replace('INSERT', 'REPLACE')],
+    ]) {
+      succeed(CREATE, ...steps);
+      expect(each(DROP, 'DROP TABLE new_t'), `${steps}`).toEqual([REFUSED, 'ok']);
+    }
+  });
+
+  it('for a table that was renamed away', () => {
+    start(...SCHEMA);
+    succeed(CREATE, COPY, INSERT, 'ALTER TABLE t RENAME TO legacy', RENAME);
+    succeed(batch(true, advisedFor('legacy'), 'DROP TABLE legacy'));
+    expect(select('SELECT count(*) FROM legacy_saved')).toEqual([[3]]);
+  });
+
+  it('in a transaction that creates another table, and puts the outdated copy in place', () => {
+    start(...SCHEMA);
+    succeed(CREATE, COPY, INSERT);
+    const swap = ['CREATE TABLE items AS SELECT item FROM t', DROP, RENAME];
+    const unchanged = 'CREATE TABLE IF NOT EXISTS users (id)';
+    expect(each(batch(true, ...swap), batch(true, unchanged, DROP))).toEqual([REFUSED, REFUSED]);
+    succeed(batch(false, ...swap));
+    expect(items()).toEqual([['tea,jam,cake']]);
+    succeed(batch(true, 'ALTER TABLE t RENAME TO t_saved', RENAME));
+  });
+
+  it('in a commit of statements, which also counts as a copy and as a change', () => {
+    start(...SCHEMA);
+    for (const sql of [CREATE, COPY, INSERT, DROP]) {
+      const operation = connectionLog(trio.live.applied.index, [sql]);
+      expect(send({ operation })).toEqual([sql === DROP ? REFUSED : 'ok']);
+    }
+  });
+
+  it('in the order of one entry, also when a later failure repeats its commands', () => {
     start(...SCHEMA);
     const rollsBack = 'INSERT OR ROLLBACK INTO users VALUES (1)';
     const commands = [CREATE, INSERT, COPY, INSERT, batch(false, DROP), 'DELETE FROM new_t', COPY];
@@ -137,100 +165,131 @@ describe('across commands', () => {
     expect(send(INSERT, DROP)).toEqual(['ok', REFUSED]);
   });
 
-  it('forgets a new copy that was rolled back', () => {
+  it('after a second copy that was rolled back', () => {
     start(...SCHEMA);
     succeed(CREATE, COPY, INSERT);
     const failing = ['DELETE FROM new_t', COPY, 'INSERT INTO users VALUES (1)', DROP, RENAME];
     succeed(batch(false, ...failing));
     expect(each(DROP)).toEqual([REFUSED]);
   });
+});
 
-  it("tells a client's own edits from those of other clients", () => {
-    start(...SCHEMA);
-    const [tool, other] = [client(11), client(12)];
-    for (const edit of ["UPDATE t SET item = 'x' WHERE id = 1", "UPDATE t SET item = 'y'"]) {
-      succeed(CREATE, tool(COPY), other(edit));
-      expect(each(tool(DROP), 'DROP TABLE new_t')).toEqual([REFUSED, 'ok']);
-    }
-    // The application may share the client.
-    succeed(CREATE, tool(COPY), tool('UPDATE t SET item = 1 WHERE id = ?', [1]));
-    expect(each(tool(DROP), 'DROP TABLE new_t')).toEqual([REFUSED, 'ok']);
-    succeed(CREATE, tool(COPY), tool('DELETE FROM t WHERE id = 1'), tool(DROP));
-  });
-
-  it("refuses to empty the table after another writer's change", () => {
-    start(...SCHEMA);
+it('each advice of the refusal works', () => {
+  start(...SCHEMA);
+  const outdate = (): string => {
     succeed(CREATE, COPY, INSERT);
-    expect(each('DELETE FROM t')).toEqual([REFUSED]);
-    expect(items()).toEqual([['tea,jam,cake']]);
-  });
+    return advisedFor('t');
+  };
+  outdate();
+  succeed(batch(true, 'PRAGMA foreign_keys = OFF', 'DELETE FROM new_t', COPY, DROP, RENAME));
+  outdate();
+  succeed('DROP TABLE new_t', CREATE, COPY, DROP, RENAME);
+  expect(items()).toEqual([['tea,jam,cake,cake']]);
+  succeed(batch(true, outdate(), DROP), RENAME);
+  outdate();
+  // Each entry is one second after the last.
+  trio.skip(3_590_000);
+  expect(each(DROP)).toEqual([REFUSED]);
+  trio.skip(10_000);
+  succeed(DROP);
+});
 
-  const TRIGGER = `CREATE TRIGGER sync AFTER INSERT ON t BEGIN ${CONVERT} WHERE id = new.id; END`;
+describe('a drop runs', () => {
   it.each<[string, Sent[]]>([
-    ['edits and empties the table', [CONVERT, 'UPDATE t SET owner = NULL', 'DELETE FROM t']],
-    ['has a write that changes no row', [CONVERT, 'DELETE FROM t WHERE id = 9']],
-    ['copies in pieces', [`${COPY} WHERE id < 2`, INSERT, `${COPY} WHERE id >= 2`]],
-    [
-      'moves pieces',
-      [
-        `${CONVERT} WHERE id < 2`,
-        'DELETE FROM t WHERE id < 2',
-        INSERT,
-        CONVERT,
-        'DELETE FROM t WHERE id IN (SELECT id FROM new_t)',
-      ],
-    ],
-    ['keeps the copy current with a trigger', [CONVERT, TRIGGER, INSERT]],
-    ['writes both tables', [CONVERT, batch(true, INSERT, `${CONVERT} WHERE id = 3`)]],
-    [
-      'catches up',
-      [COPY, 'UPDATE t SET owner = 1 WHERE id = 2', 'REPLACE INTO new_t SELECT * FROM t'],
-    ],
-    ['copies again', [CONVERT, INSERT, 'DELETE FROM new_t', CONVERT]],
-  ])('runs a migration that %s', (_, steps) => {
-    start(...SCHEMA, 'DROP TABLE inbox');
+    ['a write that changes no row', [COPY, 'DELETE FROM t WHERE id = 9']],
+    ['a change of the schema', [COPY, 'CREATE INDEX by_item ON t (item)', 'ANALYZE']],
+    ['a copy in pieces', [`${COPY} WHERE id < 2`, `${COPY} WHERE id >= 2`]],
+    ['a change in the transaction of the copy', [batch(true, COPY, 'DELETE FROM t')]],
+    ['a copy that replaces every row', [COPY, INSERT, COPY.replace('INSERT', 'REPLACE')]],
+    ['an older backup', ['CREATE TABLE t_copy AS SELECT * FROM t', INSERT, COPY]],
+  ])('after %s', (_, steps) => {
+    start(...SCHEMA);
     succeed(CREATE, ...steps, DROP, RENAME);
     expect(select('SELECT count(*) >= 2 FROM t')).toEqual([[1]]);
   });
 
-  it('refuses a change that no trigger copies, or that is in a renamed column', () => {
+  it('after a swap, although the new table has changed', () => {
     start(...SCHEMA);
-    succeed(CREATE, CONVERT, TRIGGER, 'DELETE FROM t WHERE id = 1');
-    expect(each(DROP, 'DROP TRIGGER sync', 'DROP TABLE new_t')).toEqual([REFUSED, 'ok', 'ok']);
-    succeed(CREATE.replace('item', 'title'), COPY, "UPDATE t SET item = 'x' WHERE id = 2");
-    expect(each(DROP)).toEqual([REFUSED]);
+    const swap = [COPY.replace('INSERT', 'REPLACE'), 'ALTER TABLE t RENAME TO t_old', RENAME];
+    succeed(CREATE, COPY, INSERT, batch(true, ...swap), 'DELETE FROM t WHERE id = 1');
+    succeed('DROP TABLE t_old');
   });
 
-  it('drops a table that has a backup, and restores one', () => {
-    start(...SCHEMA, 'DROP TABLE inbox');
-    succeed('CREATE TABLE t_backup AS SELECT * FROM t', 'CREATE TABLE t_copy AS SELECT * FROM t');
-    succeed(CREATE.replace('new_t', 't_old'), COPY.replace('new_t', 't_old'));
-    succeed(CREATE.replace('new_t', 'report'), COPY.replace('new_t', 'report'), INSERT);
-    succeed(batch(true, DROP, 'ALTER TABLE t_old RENAME TO t'), INSERT, DROP);
-  });
-
-  it('refuses a copy of any name whose rename is in the same command', () => {
-    start(...SCHEMA, 'DROP TABLE inbox');
-    succeed(CREATE.replace('new_t', 'n'), COPY.replace('new_t', 'n'), INSERT);
-    const swap = [DROP, 'ALTER TABLE n RENAME TO t'];
-    expect(each(batch(true, ...swap), batch(false, ...swap))).toEqual([REFUSED, 'ok']);
-    expect(items()).toEqual([['tea,jam,cake']]);
-  });
-
-  it('lets one transaction drop both tables, unless it copies the rows back', () => {
-    start(...SCHEMA, 'DROP TABLE inbox');
+  it('in a transaction that also drops the copy, unless it copies the rows back', () => {
+    start(...SCHEMA);
     succeed(CREATE, COPY, INSERT);
-    const back = ['CREATE TABLE t AS SELECT * FROM new_t', 'DROP TABLE new_t'];
-    expect(each(batch(true, DROP), batch(true, DROP, ...back))).toEqual([REFUSED, REFUSED]);
+    const back = [DROP, 'CREATE TABLE t AS SELECT * FROM new_t', 'DROP TABLE new_t'];
+    expect(each(batch(true, ...back))).toEqual([REFUSED]);
     succeed(batch(true, DROP, 'DROP TABLE new_t'));
   });
 
-  it('follows a table that is renamed away, until its changes are copied', () => {
-    start(...SCHEMA, 'DROP TABLE inbox');
-    succeed(CREATE, COPY, INSERT, 'ALTER TABLE t RENAME TO t_old', RENAME);
-    expect(each('DROP TABLE t_old')).toEqual([REFUSED]);
-    succeed('INSERT OR IGNORE INTO t SELECT * FROM t_old', INSERT, 'DROP TABLE t_old');
+  it("after an application's INSERT … SELECT", () => {
+    start(...SCHEMA, 'CREATE TABLE t_log (item)');
+    const log = 'INSERT INTO t_log SELECT item FROM t WHERE id =';
+    succeed(execute(`${log} ?`, [1]), `${log} 2`, INSERT, DROP);
   });
+
+  it('in every rebuild that is one transaction', () => {
+    start(...SCHEMA, CREATE.replace('new_t', 't_copy'));
+    const [viaN, columns] = [named('n', CREATE, RENAME), '(id INTEGER PRIMARY KEY, item, owner)'];
+    const back = `CREATE TABLE t ${columns}; INSERT INTO t SELECT * FROM b; DROP TABLE b`;
+    for (const rebuild of [
+      [CREATE, COPY, INSERT, DROP, RENAME],
+      [viaN[0]!, "INSERT INTO n VALUES (1, 'tea', NULL)", DROP, viaN[1]!],
+      ['CREATE TEMP TABLE b AS SELECT * FROM t', DROP, back],
+      ['ALTER TABLE t RENAME TO b', back],
+    ])
+      for (const isAtomic of [true, false]) {
+        succeed('DELETE FROM t_copy', ...named('t_copy', COPY), INSERT);
+        const [outcome] = trio.apply(batch(isAtomic, ...rebuild));
+        expect(JSON.stringify(outcome), `${rebuild}`).not.toContain('error');
+      }
+  });
+});
+
+it('a backup or an archive never blocks a DELETE', () => {
+  start(...SCHEMA);
+  succeed(CREATE, COPY, INSERT, 'DELETE FROM t WHERE id = 1', 'DELETE FROM t');
+});
+
+describe('child rows', () => {
+  const COPIED = ['CREATE TABLE n (id INTEGER PRIMARY KEY)', 'INSERT INTO n SELECT * FROM users'];
+  const SWAP = ['DROP TABLE users', 'ALTER TABLE n RENAME TO users'];
+  const owners = (): unknown => select('SELECT count(owner) FROM t');
+
+  it('stay, because the drop must come with its rename', () => {
+    start(...SCHEMA);
+    succeed(...COPIED);
+    expect(each(SWAP[0]!, batch(true, SWAP[0]!))).toEqual([REFUSED, REFUSED]);
+    succeed(batch(true, ...SWAP));
+    expect(owners()).toEqual([[1]]);
+  });
+
+  it('get their ON DELETE action if the table is dropped as advised', () => {
+    start(...SCHEMA);
+    succeed(...COPIED);
+    succeed(batch(true, advisedFor('users'), SWAP[0]!));
+    expect(owners()).toEqual([[0]]);
+  });
+
+  it('do not matter if they have no parent, or are copied too', () => {
+    start(...SCHEMA);
+    succeed(...COPIED, CREATE, COPY, ...SWAP, DROP, RENAME);
+    expect(owners()).toEqual([[1]]);
+    succeed('CREATE TABLE c (u REFERENCES users ON DELETE CASCADE)', 'INSERT INTO c VALUES (NULL)');
+    succeed(...COPIED, ...SWAP);
+  });
+});
+
+it('an unfinished rebuild of feature level 7 is protected for an hour', () => {
+  startWith(new Trio(7));
+  trio.raise(7);
+  succeed(batch(true, ...SCHEMA), CREATE, COPY, INSERT);
+  trio.raise();
+  succeed('INSERT INTO users VALUES (2)');
+  expect(each(DROP)).toEqual([REFUSED]);
+  trio.skip(3_600_000);
+  succeed(DROP);
 });
 
 const NUMBERED = '(id INTEGER PRIMARY KEY AUTOINCREMENT, item TEXT NOT NULL)';
@@ -292,12 +351,4 @@ it('leaves AUTOINCREMENT at the highest copied id, as SQLite does', () => {
   start(`CREATE TABLE t ${NUMBERED}`, INSERT, INSERT, 'DELETE FROM t WHERE id = 2');
   succeed(...ORDERS['a new table']);
   expect(select('SELECT * FROM sqlite_sequence')).toEqual([['t', 1]]);
-});
-
-it('keeps the results of feature level 6', () => {
-  startWith(new Trio(7));
-  trio.raise(6);
-  succeed(batch(true, ...SCHEMA, 'DROP TABLE inbox'), CREATE, COPY, INSERT, DROP, RENAME);
-  succeed(batch(false, CREATE, `${COPY} WHERE nothing`, DROP, RENAME));
-  expect(items()).toEqual([[null]]);
 });
