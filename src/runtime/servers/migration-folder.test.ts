@@ -104,6 +104,18 @@ describe('invalid input is rejected with its path', () => {
     });
   });
 
+  test.each(['V1__init.sql', '2024-01-02-030405_init/up.sql'])(
+    "another tool's %s, with advice on how to convert it",
+    async (file) => {
+      mkdirSync(dirname(join(folder, file)), { recursive: true });
+      save(file, 'CREATE TABLE t (a)');
+      await expect(db.migrate(folder)).rejects.toMatchObject({
+        code: 'BAD_REQUEST',
+        hint: expect.stringMatching(/0001_NAME\.sql.*migrate baseline/),
+      });
+    },
+  );
+
   test('a missing directory, a file as the directory, a directory as a file, and a duplicate number', async () => {
     await expect(db.migrate('no/where')).rejects.toMatchObject({
       code: 'BAD_REQUEST',

@@ -15,6 +15,9 @@ import { readdir } from './unhooked-fs.ts';
 const MISNAMED = /^(\d{1,15})[_-].*\.(txt|\w*sql\b.*)$/i;
 /** Other tools' migrations: `20260131120000_init/`, `001_users.js`. */
 const NUMBERED = /^\d+[_-]/;
+/** Flyway, Diesel and most other tools cannot connect to a cluster. */
+const CONVERT =
+  'nothing was applied; put the SQL of each migration in a file of its own, as 0001_NAME.sql, 0002_NAME.sql and so on; if the database already has their changes, record them with quorlite migrate baseline';
 
 export interface MigrationFile extends Migration {
   readonly path: string;
@@ -46,7 +49,7 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
     const path = join(folder, file);
     const [, number, name] = OWN_FILE_NAME.exec(file) ?? [];
     if (number === undefined || name === undefined) {
-      throw badRequest(`${path} is not named NUMBER_NAME.sql`);
+      throw badRequest(`${path} is not named NUMBER_NAME.sql`, CONVERT);
     }
     if (DOWN_FILE.test(file)) {
       throw badRequest(
@@ -74,7 +77,7 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
   if (foreign) {
     throw badRequest(
       `${folder} has no file named NUMBER_NAME.sql, and ${foreign} is in another format`,
-      'apply it with its own tool',
+      CONVERT,
     );
   }
   return [...files.values()];
