@@ -195,7 +195,7 @@ test('a chain of 1,000 parameters on a compound key uses the index', () => {
   const plain = `SELECT a FROM t WHERE ${list(1000, () => '(a = ? AND b = ?)', ' OR ')}`;
   const pairs = values.flatMap((i) => [i, i]);
   expect(run(machine, plain, pairs).rows).toEqual([[5], [999]]);
-  expect(run(machine, `EXPLAIN QUERY PLAN ${plain}`, pairs).rows[0]).toContain('MULTI-INDEX OR');
+  expect(run(machine, `EXPLAIN QUERY PLAN ${plain}`, pairs).rows![0]).toContain('MULTI-INDEX OR');
 });
 
 test('a sum that is too deep works with the parentheses that the hint describes', () => {

@@ -178,8 +178,8 @@ test('a note names each object that will fail, and no other', async () => {
 
 test('a note names a table with more cascading deletes than a statement may have', async () => {
   const { db } = await nodeWith();
-  const keys = Array.from({ length: 101 }, (_, n) => `a${n} REFERENCES parent ON DELETE CASCADE`);
-  const children = Array.from({ length: 20 }, (_, n) => `CREATE TABLE child${n} (${keys});`);
+  const keys = Array.from({ length: 3 }, (_, n) => `a${n} REFERENCES parent ON DELETE CASCADE`);
+  const children = Array.from({ length: 667 }, (_, n) => `CREATE TABLE child${n} (${keys});`);
   const { notes } = await db.import(
     bytes(`CREATE TABLE parent (id INTEGER PRIMARY KEY); ${children.join('\n')}`),
   );
