@@ -16,6 +16,8 @@ interface Paths {
   readonly posix: { normalize(path: string): string };
 }
 
+const host = globalThis as { process?: { getBuiltinModule?(name: string): unknown } };
+
 /** Throws `BAD_REQUEST`, or `NOT_SUPPORTED` on a runtime without files. */
 export function readText(path: string): string {
   return reading(path, (files) => files.readFileSync(path, 'utf8'));
@@ -29,7 +31,7 @@ export function listFolder(path: string): string[] {
 /** Whether `path` is a file, or a link to one, that this process can see. */
 export function isFile(path: string): boolean {
   try {
-    return builtin<Files>('node:fs')?.statSync(path).isFile() ?? false;
+    return findFiles()?.statSync(path).isFile() ?? false;
   } catch {
     return false;
   }
@@ -42,13 +44,12 @@ export function foldersWith(path: string, file: string): string[] {
 
 /** The functions of `node:path`, for a caller that is about to read `path`. Throws like `readText`. */
 export function localPaths(path: string): Paths {
-  return reading(path, () => builtin<Paths>('node:path')!);
+  return reading(path, () => host.process!.getBuiltinModule!('node:path') as Paths);
 }
 
-function builtin<T>(name: string): T | undefined {
-  const host = globalThis as { process?: { getBuiltinModule?(name: string): unknown } };
+function findFiles(): Files | undefined {
   try {
-    return host.process?.getBuiltinModule?.(name) as T | undefined;
+    return host.process?.getBuiltinModule?.('node:fs') as Files | undefined;
   } catch {
     // Edge runtimes define the function, but it throws.
     return undefined;
@@ -56,7 +57,7 @@ function builtin<T>(name: string): T | undefined {
 }
 
 function reading<T>(path: string, read: (files: Files) => T): T {
-  const files = builtin<Files>('node:fs');
+  const files = findFiles();
   if (files === undefined) {
     throw new QuorliteError(
       'NOT_SUPPORTED',

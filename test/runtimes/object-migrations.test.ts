@@ -30,8 +30,13 @@ const REFUSED = [
   `migrations() { return ${LIST} }`,
 ];
 const MISTAKEN = "migrations = ['CREATE TABLE t (v)']";
+const REBUILD = `'CREATE TABLE t (v); CREATE TRIGGER NAME AFTER DELETE ON t BEGIN SELECT 1; END; DROP TABLE t; CREATE TABLE t (v)'`;
+const REBUILDS = {
+  of_list: `migrations = [{ id: 1, name: 't', sql: ${REBUILD.replace('NAME', 'of_list')} }]`,
+  of_file: `migrations = [{ name: '1.sql', sql: ${REBUILD.replace('NAME', 'of_file')} }]`,
+};
 const OF_OBSERVERS = [`migrations = ${LIST} /* observer */`, 'sharing = { version: 1 }'];
-const MEMBERS = [...ACCEPTED, ...REFUSED, MISTAKEN, ...OF_OBSERVERS];
+const MEMBERS = [...ACCEPTED, ...REFUSED, MISTAKEN, ...OF_OBSERVERS, ...Object.values(REBUILDS)];
 const baseOf = (member: string): string =>
   OF_OBSERVERS.includes(member) ? 'QuorliteObserver' : 'Base';
 
@@ -75,6 +80,11 @@ describe.skipIf(MISSING_WORKERD)(`workerd ${MISSING_WORKERD}`, () => {
 
   test.each(ACCEPTED)('%s is applied', async (member) => {
     expect(await query(member)).toEqual([]);
+  });
+
+  test.each(Object.entries(REBUILDS))('the dropped trigger %s is logged', async (name, member) => {
+    expect(await query(member)).toEqual([]);
+    await expect.poll(() => worker.output).toContain(`${name} on t`);
   });
 
   test.each(REFUSED)('%s is refused', async (member) => {

@@ -7,6 +7,13 @@ import { findInvalidated } from '../../features/devices/sharing/client/invalidat
 import { canonicalJson, onlyExtends } from '../../features/devices/sharing/definition/versions.ts';
 import type { NodeService, QueryResult } from '../../node/contract.ts';
 import { writeOf } from '../../node/writes/encode-command.ts';
+import {
+  type DroppedTrigger,
+  describeDroppedTriggers,
+  findDroppedTriggers,
+  READ_TRIGGERS,
+  scriptsOf,
+} from '../../sql/dropped-triggers.ts';
 import { restarting } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { HAS_SHARING, READ_SHARING } from '../../wire/action-tables.ts';
@@ -14,6 +21,7 @@ import type { Migration } from '../../wire/operation.ts';
 import { applyDrizzle, type DrizzleMigrations, readDrizzle } from '../migrators/drizzle.ts';
 import {
   checkFiles,
+  type Migrated,
   type MigrationClient,
   type MigrationFile,
   recordApplied,
@@ -42,7 +50,7 @@ export function migratorOf(
     return withClient((client) => applyFiles(client, migrations, migrationsTable));
   // A mistake within a list counts as a failed migration, so administrators can still use the database.
   if (Array.isArray(given))
-    return given.length === 0 ? null : ({ service }) => applyList(service, checkMigrations(given));
+    return given.length === 0 ? null : (node) => applyList(node, checkMigrations(given));
   try {
     const source = given as DrizzleMigrations;
     const listing = readDrizzle(source);
@@ -67,21 +75,35 @@ function isWranglerList(given: unknown): given is readonly MigrationFile[] {
   return given.every((file) => file?.id === undefined && String(file?.name).endsWith('.sql'));
 }
 
-function withClient(apply: (client: MigrationClient) => Promise<unknown>): Migrator {
-  return async ({ service, platform }) => {
-    const client = createEmbeddedClient(service, { platform });
-    await apply(client).finally(() => client.close());
+function withClient(apply: (client: MigrationClient) => Promise<Migrated>): Migrator {
+  return async (node) => {
+    const client = createEmbeddedClient(node.service, { platform: node.platform });
+    const { droppedTriggers = [] } = await apply(client).finally(() => client.close());
+    logDropped(node, droppedTriggers);
   };
+}
+
+function logDropped({ service, logger }: ObjectNode, triggers: readonly DroppedTrigger[]): void {
+  if (triggers.length === 0) return;
+  const database = service.status().clusterId;
+  logger.warn('migration dropped triggers', {
+    database,
+    warning: describeDroppedTriggers(triggers),
+  });
 }
 
 async function applyFiles(
   client: MigrationClient,
   files: readonly MigrationFile[],
   migrationsTable?: string,
-): Promise<void> {
-  await applyWrangler(client, checkFiles(files), { migrationsTable, dialect: 'd1' });
+): Promise<Migrated> {
+  const migrated = await applyWrangler(client, checkFiles(files), {
+    migrationsTable,
+    dialect: 'd1',
+  });
   // Clients may require the newest file, although D1 applied it before the import.
   await recordApplied(client, files.at(-1)!.name);
+  return migrated;
 }
 
 /** Never rejects. After a failure the database keeps the schema that it has, so that its data can be repaired or exported. */
@@ -141,14 +163,18 @@ async function logInvalidated({ service, platform, logger }: ObjectNode): Promis
   });
 }
 
-async function applyList(service: NodeService, migrations: readonly Migration[]): Promise<void> {
+async function applyList(node: ObjectNode, migrations: readonly Migration[]): Promise<void> {
+  const { service } = node;
   const applied = await appliedIds(service);
-  if (migrations.every(({ id }) => applied.has(id))) return;
+  const pending = migrations.filter(({ id }) => !applied.has(id));
+  if (pending.length === 0) return;
+  const triggers = (await query(service, READ_TRIGGERS)).rows.map(String);
   await new Promise<void>((resolve, reject) => {
     service.write({ ...LIMITS, ...writeOf({ op: 'migrate', migrations }) }, (outcome) =>
       outcome.ok ? resolve() : reject(outcome.error),
     );
   });
+  logDropped(node, findDroppedTriggers(triggers, scriptsOf(pending)));
 }
 
 /** Throws unless the rules of `sharing` are in force afterwards. */
