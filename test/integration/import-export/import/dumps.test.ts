@@ -303,7 +303,7 @@ describe.each(Object.entries(FORMS))('the form of %s', (tool, dump) => {
 
   test('parses alike wherever the input is split into chunks', async () => {
     async function statementsOf(at: number): Promise<unknown[]> {
-      const input = bytes(' '.repeat(PIECE_BYTES - at) + dump);
+      const input = ' '.repeat(PIECE_BYTES - at) + dump;
       const found: unknown[] = [];
       for await (const part of openSql(fileOfBlob(new Blob([input]), 'x')).parts())
         if (part.kind === 'statement') found.push(part);
