@@ -19,12 +19,7 @@ import { offersWebSocket, type UpgradeOptions } from '../servers/upgrade-rules.t
 import type { Tls } from '../tls/tls.ts';
 import { type Connections, watchConnections } from './connections.ts';
 import { serveRequests } from './requests.ts';
-import {
-  createUpgradeHandler,
-  ignoreUpgrade,
-  refuseSocket,
-  type UpgradeHandler,
-} from './upgrade.ts';
+import { createUpgradeHandler, refuseSocket, type UpgradeHandler } from './upgrade.ts';
 
 /** Timeout of a request body that stalls or trickles. */
 const REQUEST_MS = 120_000;
@@ -77,6 +72,8 @@ export async function listenHttp(
       requestTimeout: 0,
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
+      // Java's HttpClient and `curl --http2` offer `h2c`, and are served as plain HTTP.
+      shouldUpgradeCallback: (request) => offersWebSocket(request.headers.upgrade),
     },
     tls?.auth.guard(listener) ?? listener,
   );
@@ -92,10 +89,6 @@ export async function listenHttp(
   limitConnections(outer, limits.maxConnections, options.onFull);
   server.on('clientError', refuseUnparsable);
   server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Uint8Array) => {
-    if (!offersWebSocket(request.headers.upgrade)) {
-      ignoreUpgrade(server, request, socket, head);
-      return;
-    }
     const refusal = tls?.auth.refuseUpgrade(request, hasPeers);
     if (!refusal && upgrades.handle(request, socket, head)) return;
     socket.on('error', () => {});
