@@ -71,6 +71,7 @@ export class RestoringCluster extends ServedCluster {
         return index;
       },
     };
-    return replaceWith(options, node, { machine, report: { cluster } as Verification });
+    const report = { cluster, warnings: [] } as unknown as Verification;
+    return replaceWith(options, node, { machine, report });
   }
 }
