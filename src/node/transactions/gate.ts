@@ -7,9 +7,10 @@
 
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { sessionExpired } from '../../state-machine/sessions/sessions.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { fitsShare } from '../../util/shares.ts';
-import { decodeCommand } from '../../wire/command.ts';
+import { type Command, decodeCommand } from '../../wire/command.ts';
 import { encodeLoanState, type LoanState } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { lockUnsupported } from '../../wire/held-lock.ts';
@@ -224,6 +225,7 @@ export class TransactionGate implements WriteGate {
     if (scope && action !== 'commit' && action !== 'rollback')
       stateMachine.main.modules?.admitScope(scope, stateMachine.elapsed);
     if (holder) holder.steps.origin = write.origin;
+    if (holder?.kind === 'transaction' && action === 'commit') this.#requireSession(command);
     if (flags & FLAG_KEEP_ALIVE) {
       if (holder) executor.send(holder, { type: flags & FLAG_WORKING ? 'working' : 'heard' });
       const isLoan = holder?.kind === 'lock' && holder.isLoan;
@@ -248,6 +250,15 @@ export class TransactionGate implements WriteGate {
     } else if (named) executor.send(named, { type: 'step', request });
     else if (this.#pause && !isLockOnly(action, flags)) this.#pause.parked.push(write);
     else this.#begin(request);
+  }
+
+  /** The log would refuse the commit after its transaction has ended. Now its sender can still repeat it in a new session. */
+  #requireSession({ body, session }: Command): void {
+    const { stateMachine, raft } = this.#host.replica;
+    // A new leader may not have applied the opening of the session.
+    if (body[0] !== COMMIT_CODE || session === 0 || stateMachine.applied.term < raft.term) return;
+    if (!stateMachine.hasSession(session) && !stateMachine.sessions.isEvicted(session))
+      throw sessionExpired();
   }
 
   /** A loan is recalled for a transfer, and for a token's transaction, because users get the lock in rotation. */

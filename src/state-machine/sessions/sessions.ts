@@ -179,12 +179,7 @@ export class Sessions extends MapSection<number, Session | Tombstone> implements
   /** Resumes an evicted session for a new write. No limit refuses that, because the number of records stays the same. */
   #resume(id: number, sequence: number, now: number): Session {
     const tombstone = this.map.get(id);
-    if (tombstone === undefined) {
-      throw new QuorliteError(
-        'SESSION_EXPIRED',
-        'this session is not open: it was closed, or its client was silent for too long',
-      );
-    }
+    if (tombstone === undefined) throw sessionExpired();
     const base = tombstone.lastSequence + 1;
     if (sequence < base) throw lostInEviction();
     this.#tombstones.drop(id);
@@ -568,4 +563,11 @@ export class Session {
     input.finish();
     return session;
   }
+}
+
+export function sessionExpired(): QuorliteError {
+  return new QuorliteError(
+    'SESSION_EXPIRED',
+    'this session is not open: it was closed, or its client was silent for too long',
+  );
 }

@@ -270,6 +270,28 @@ describe('on a follower', () => {
   });
 });
 
+test.each([
+  ["the leader's", () => cluster.embedded(leader)],
+  ["a follower's", () => db],
+  ['a remote', () => cluster.connect([leader])],
+  ["a follower's remote", () => cluster.connect([near])],
+])('%s client commits after its session has expired', async (_, clientOf) => {
+  await open();
+  await db.settings.set({ sessionMs: 60_000 });
+  const client = clientOf();
+  await client.execute(ADD);
+  await sleep(70_000);
+  const times = await Promise.all(
+    [1, 2].map(async () => {
+      const tx = await client.begin();
+      const time = await tx.queryValue(INSERT_TIME);
+      await tx.commit();
+      return time;
+    }),
+  );
+  expect(await values()).toEqual(times);
+});
+
 describe('after a failure', () => {
   test.each(['kill', 'pause', 'isolate'] as const)(
     'the others write within four seconds of a %s of the node with the lock',
