@@ -17,7 +17,7 @@ class SlowFirst extends BaseSequencer {
 
 /**
  * Tests allocate much and run most code only briefly, and every core has a worker. So V8 collects garbage less often, and
- * optimizes only the hottest code. The flags differ between versions of V8.
+ * optimizes only the hottest code.
  */
 const V8_FLAGS = [
   '--min-semi-space-size=64',
@@ -25,17 +25,15 @@ const V8_FLAGS = [
   '--no-parallel-scavenge',
   '--no-flush-bytecode',
   '--wasm-tiering-budget=50000000',
-];
-const V8_FLAGS_BY_NODE: { readonly [major: number]: string[] } = {
-  20: [...V8_FLAGS, '--interrupt-budget=600000'],
   // By default, every 64 MB of WebAssembly memories causes a full collection.
-  24: [...V8_FLAGS, '--external-memory-accounted-in-global-limit', '--initial-old-space-size=1024'],
-};
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=1024',
+];
 
 // Otherwise each of the hundreds of Node.js processes that tests start would load these certificates.
 // The campaigns keep them, because their tests install packages, possibly from a private mirror.
 if (process.env['CAMPAIGN_SLOT'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS'];
-// From Node.js 22 on, those processes share their compiled code.
+// Those processes share their compiled code.
 process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, 'node_modules/.cache/compiled');
 
 export default defineConfig({
@@ -47,7 +45,7 @@ export default defineConfig({
     maxWorkers: Math.min(availableParallelism(), 10),
     sequence: { sequencer: SlowFirst },
     pool: 'forks',
-    execArgv: V8_FLAGS_BY_NODE[Number.parseInt(process.versions.node, 10)] ?? [],
+    execArgv: V8_FLAGS,
     setupFiles: [
       'test/support/cpu-time.ts',
       'test/support/property-seed.ts',

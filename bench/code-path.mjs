@@ -6,25 +6,12 @@
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { Session } from 'node:inspector/promises';
-import { register } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const WARM_UP_CALLS = 200;
 const SAMPLES = 25;
 const ROOT = new URL('..', import.meta.url).href;
-
-// Loads the TypeScript sources unbundled, so that coverage is reported for each file.
-const loader = `
-  import { readFileSync } from 'node:fs';
-  import { transform } from '${import.meta.resolve('esbuild')}';
-  export async function load(url, context, next) {
-    if (!url.endsWith('.ts')) return next(url, context);
-    const options = { loader: 'ts', target: 'node20' };
-    const { code } = await transform(readFileSync(new URL(url), 'utf8'), options);
-    return { format: 'module', source: code, shortCircuit: true };
-  }`;
-register(`data:text/javascript,${encodeURIComponent(loader)}`);
 
 const session = new Session();
 session.connect();

@@ -1,6 +1,6 @@
 /**
  * Measures the CPU time of a program with a file for each tenant, on `quorlite/register` with declared files. The times
- * include all threads of the program, but not a client's server. It needs Node.js 22 or later.
+ * include all threads of the program, but not a client's server.
  *
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drop-in/drivers
  *     node bench/driver-files.mjs [exists|connections|reopen]… [--megabytes 1000] [--rounds 3] [--encrypted]

@@ -1,5 +1,5 @@
 /**
- * Measures what the mirror at the application's path costs. It needs Node.js 22 or later.
+ * Measures what the mirror at the application's path costs.
  *
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drop-in/drivers
  *     node bench/driver-mirror.mjs [writes|readers]… [--seconds 3] [--rounds 5]

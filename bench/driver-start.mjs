@@ -5,7 +5,6 @@
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drop-in/drivers
  *     node bench/driver-start.mjs [--rounds 15] [--original DIRECTORY]
  *
- * That better-sqlite3 needs Node.js 22 or later. On Node.js 20, pass the directory of a version 12 as `--original`.
  * `NODE_DISABLE_COMPILE_CACHE=1` measures an installation that cannot store its code cache.
  */
 import { execFileSync } from 'node:child_process';

@@ -1,6 +1,6 @@
 /**
  * Measures `quorlite/better-sqlite3` beside better-sqlite3 on a file in WAL mode with `synchronous = FULL`. One or three
- * instances of one application are the cluster, with read leases. It needs Node.js 22 or later.
+ * instances of one application are the cluster, with read leases.
  *
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drop-in/drivers
  *     node bench/drivers.mjs [read|batch|single|update|application|start|memory]… [--nodes 3] [--seconds 2] [--rounds 5]

@@ -14,8 +14,6 @@ import { RESULTS, ROOT, readResults, render } from './figures/render.mjs';
 import { commandOf, SECTIONS } from './figures/sections.mjs';
 import { Missing } from './peers/processes.mjs';
 
-const NEW_NODE = join(ROOT, 'test/runtimes/node_modules/.bin/node');
-
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
@@ -43,7 +41,7 @@ function stopScript() {
 }
 
 async function measure(name) {
-  const { seconds, newNode, prepare } = SECTIONS[name];
+  const { seconds, prepare } = SECTIONS[name];
   try {
     prepare?.();
   } catch (error) {
@@ -56,7 +54,7 @@ async function measure(name) {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-figures-'));
   const file = join(folder, 'records');
   const began = performance.now();
-  running = spawn(newNode ? NEW_NODE : process.execPath, args, {
+  running = spawn(process.execPath, args, {
     cwd: ROOT,
     detached: true,
     stdio: ['ignore', 'inherit', 'inherit'],

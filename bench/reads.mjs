@@ -2,7 +2,7 @@
  * Compares reads on an embedded node with native SQLite in the same process, on identical data.
  * Fails if a query is below the goal.
  *
- *     npm run build && npm install --prefix FOLDER better-sqlite3  # Node.js 20: better-sqlite3@12
+ *     npm run build && npm install --prefix FOLDER better-sqlite3
  *     node bench/reads.mjs --native FOLDER [--rows 200000] [--rounds 5] [--against OTHER] [--json]
  */
 import { deepStrictEqual } from 'node:assert';

@@ -42,7 +42,8 @@ function createProject(runtime, side) {
 }
 
 function run(runtime, side, task) {
-  const program = join(ROOT, 'test/runtimes/node_modules/.bin', runtime);
+  const program =
+    runtime === 'node' ? process.execPath : join(ROOT, 'test/runtimes/node_modules/.bin', runtime);
   const args = [...RUNTIME_FLAGS[runtime], 'program.mjs', side, task];
   const env = { ...process.env, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' };
   // Loading these certificates would add the same time to every start.

@@ -7,7 +7,7 @@
  *     npm run build && node bench/zones.mjs [checkout] [page] [insert] [mix] [OPTION…]
  *
  *     --orm drizzle      or kysely, or prisma, which is installed at its first use
- *     --runtime node     or node24, bun or deno, after `npm ci --prefix test/runtimes`
+ *     --runtime node     or bun or deno, after `npm ci --prefix test/runtimes`
  *     --nodes 3          or 5: the number of zones
  *     --delay-ms 1       the round trip between two zones
  *     --cache-mib N      gives both systems a cache of this size, and ten times as much data
@@ -54,11 +54,7 @@ const placements = Object.keys(PLACEMENTS).filter((name) => new RegExp(flags.cal
 for (const load of loads) requireOneOf('A load', load, LOADS);
 for (const pass of passes) requireOneOf('--leases', pass, ['off', 'on']);
 requireOneOf('--orm', flags.orm, ['drizzle', 'kysely', 'prisma']);
-requireOneOf('--runtime', flags.runtime, [
-  'node',
-  'node24',
-  ...(flags.profile ? [] : ['bun', 'deno']),
-]);
+requireOneOf('--runtime', flags.runtime, ['node', ...(flags.profile ? [] : ['bun', 'deno'])]);
 requireOneOf('--nodes', flags.nodes, ['3', '5']);
 
 function requireOneOf(name, value, choices) {

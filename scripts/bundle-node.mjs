@@ -177,7 +177,7 @@ async function bundleThread(entry, options = {}) {
     minify: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
     ...options,
   });
@@ -234,7 +234,7 @@ async function shortenVariables(script) {
     codegen: { removeWhitespace: false, legalComments: 'inline' },
   });
   if (errors.length > 0) throw new Error(errors[0].message);
-  return (await transform(code, { minifyWhitespace: true, lineLimit: 200, target: 'node20' })).code;
+  return (await transform(code, { minifyWhitespace: true, lineLimit: 200, target: 'node26' })).code;
 }
 
 /** The bundler declares classes with `var`, which V8 reloads and checks at each use. */
@@ -281,7 +281,7 @@ async function writeModules(folder) {
       Object.entries(ENTRIES).map(([name, path]) => [name, join(root, path)]),
     ),
     platform: 'node',
-    transform: { target: 'node20', inject: REAL_GLOBALS },
+    transform: { target: 'node26', inject: REAL_GLOBALS },
     preserveEntrySignatures: 'allow-extension',
     // It would move shared code into the entry points, and add to their exports.
     experimental: { chunkOptimization: false, attachDebugInfo: 'none' },

@@ -7,27 +7,11 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildSync } from 'esbuild';
+import { patch } from '../wasm/load/patch.ts';
+import { instrument } from '../wasm/meter/instrument.ts';
+import { prune } from '../wasm/meter/prune.ts';
 
 const require = createRequire(import.meta.url);
-
-/** Node.js 20 cannot import TypeScript. */
-function load(path) {
-  const { outputFiles } = buildSync({
-    entryPoints: [fileURLToPath(new URL(path, import.meta.url))],
-    bundle: true,
-    format: 'cjs',
-    platform: 'node',
-    write: false,
-  });
-  const module = {};
-  new Function('module', 'require', outputFiles[0].text)(module, require);
-  return module.exports;
-}
-
-const { patch } = load('../wasm/load/patch.ts');
-const { instrument } = load('../wasm/meter/instrument.ts');
-const { prune } = load('../wasm/meter/prune.ts');
 
 /**
  * Function pointers that browsers and Workers never call, by the start of the shipped file's hash: the hook that

@@ -1,5 +1,5 @@
 /**
- * Runs the samples of the docs and the examples on Node.js 24, with the newest version of each package that they
+ * Runs the samples of the docs and the examples with the newest version of each package that they
  * install: `node scripts/newest-packages.mjs [PART_OF_A_PATH…]`. The tests are those of CI. They run in a copy of the
  * working tree, in which the newest versions replace the locked ones.
  */
@@ -10,12 +10,11 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
-  realpathSync,
   rmSync,
   symlinkSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { REPORTER_FLAGS } from './campaigns/skips-reporter.mjs';
 
 /** The packages that the docs install or import without a version, by the directory from which the tests load them. */
@@ -45,19 +44,12 @@ const MIXED_TESTS = ['test/compat/protocols/hrana/clients', 'test/compat/drop-in
 
 const root = join(import.meta.dirname, '..');
 const RUNTIMES = 'test/runtimes/node_modules';
-const node = join(root, RUNTIMES, '.bin/node');
-if (!existsSync(node)) {
-  process.stderr.write('Node.js 24 is not installed. Run: npm ci --prefix test/runtimes\n');
+if (!existsSync(join(root, RUNTIMES))) {
+  process.stderr.write('The runtimes are not installed. Run: npm ci --prefix test/runtimes\n');
   process.exit(2);
 }
 const copy = mkdtempSync(join(tmpdir(), 'quorlite-newest-'));
-const env = {
-  ...process.env,
-  NEWEST_PACKAGES: '1',
-  // npm looks for its global settings beside Node.js, so it would miss a registry or CA under Node.js 24.
-  npm_config_globalconfig: execFileSync('npm', ['config', 'get', 'globalconfig']).toString().trim(),
-  PATH: [dirname(realpathSync(node)), process.env.PATH].join(delimiter),
-};
+const env = { ...process.env, NEWEST_PACKAGES: '1' };
 
 function manifestOf(folder) {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
@@ -95,11 +87,11 @@ function nestOwnDependencies(folder) {
 function passes(files, ...flags) {
   if (files.length === 0) return true;
   const args = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...flags, ...REPORTER_FLAGS];
-  return spawnSync(node, args, { cwd: copy, env, stdio: 'inherit' }).status === 0;
+  return spawnSync(process.execPath, args, { cwd: copy, env, stdio: 'inherit' }).status === 0;
 }
 
 try {
-  process.stdout.write(`Node.js ${execFileSync(node, ['--version'])}`);
+  process.stdout.write(`Node.js ${process.version}\n`);
   copyWorkingTree();
   symlinkSync(join(root, RUNTIMES), join(copy, RUNTIMES));
   for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
@@ -107,7 +99,7 @@ try {
     run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], folder);
   // Both need the same copies, or the bundles contain a dependency twice.
   for (const folder of ['src', 'wasm']) nestOwnDependencies(folder);
-  run(node, ['scripts/build.mjs']);
+  run(process.execPath, ['scripts/build.mjs']);
   nestOwnDependencies('dist');
   const chosen = process.argv.slice(2);
   const results =

@@ -26,7 +26,6 @@ export declare function merged(known: SupportSummary, newer: SupportSummary): Su
 export declare function markdown(summary: SupportSummary): string;
 export declare function drift(committed: SupportSummary, summary: SupportSummary): string[];
 export declare function untried(committed: SupportSummary, summary: SupportSummary): string[];
-export declare function isNodeOfTheTable(): boolean;
 export declare function readSummary(): SupportSummary;
 export declare function writeSummary(summary: SupportSummary): void;
 export declare function marked(summary: SupportSummary): string;

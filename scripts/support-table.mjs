@@ -10,8 +10,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Columns of the table. `Node 20` is the Node that runs the tests. */
-export const RUNTIMES = ['Node 20', 'Node 24', 'Deno', 'Bun', 'workerd', 'miniflare', 'Chromium'];
+/** Columns of the table. */
+export const RUNTIMES = ['Node.js', 'Deno', 'Bun', 'workerd', 'miniflare', 'Chromium'];
 /** Rows of the table. */
 export const FEATURES = [
   'Identical results and database',
@@ -31,7 +31,7 @@ export const FEATURES = [
   'Mounted in your server or Durable Object',
   'Hibernation when idle',
 ];
-const SERVERS = ['Node 20', 'Node 24', 'Deno', 'Bun'];
+const SERVERS = ['Node.js', 'Deno', 'Bun'];
 const WORKERS = ['workerd', 'miniflare'];
 /** The runtimes to which a feature does not apply, with the reason for the footnote. */
 const NOT_APPLICABLE = {
@@ -40,11 +40,6 @@ const NOT_APPLICABLE = {
   'Mounted in your server or Durable Object': [['Chromium'], 'a web page cannot serve requests'],
   'Hibernation when idle': [[...SERVERS, 'Chromium'], 'only Durable Objects hibernate'],
 };
-/**
- * The table is generated only on this Node.js version, because the `Node 20` column reports the
- * test process itself.
- */
-const NODE_OF_THE_TABLE = '20';
 const ROOT = join(import.meta.dirname, '..');
 const SUMMARY = join(ROOT, 'docs', 'support.json');
 const PAGE = join(ROOT, 'docs', 'installation.md');
@@ -122,10 +117,6 @@ export function untried(committed, summary) {
   });
 }
 
-export function isNodeOfTheTable() {
-  return process.versions.node.split('.')[0] === NODE_OF_THE_TABLE;
-}
-
 /** Returns the committed summary, or an empty one. */
 export function readSummary() {
   try {
@@ -167,7 +158,6 @@ function ordered(resultOf) {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  if (!isNodeOfTheTable()) throw new Error(`the table is made on Node ${NODE_OF_THE_TABLE}`);
   const reports = process.argv.slice(2).map((path) => JSON.parse(readFileSync(path, 'utf8')));
   writeSummary(merged(readSummary(), summarize(reports)));
 }

@@ -6,21 +6,12 @@
  *     --verbose    list every file
  *     --record     update the files' records in test/durations.json
  *     --built      skip the build, for a run that directly follows another
- *     --own-node   keep the integration tier on this Node.js
  */
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { availableParallelism, constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import {
-  drift,
-  isNodeOfTheTable,
-  readSummary,
-  summarize,
-  untried,
-  writeSummary,
-} from './support-table.mjs';
+import { drift, readSummary, summarize, untried, writeSummary } from './support-table.mjs';
 import {
   COMPAT_PACKAGES,
   INTEGRATION_PACKAGES,
@@ -49,15 +40,9 @@ const BACKGROUND_FLAGS = [
 const QUEUE_FLAGS = {
   core: [],
   integration: WAITING_FLAGS,
-  'own-node': WAITING_FLAGS,
+  'runtimes and compat': WAITING_FLAGS,
   background: BACKGROUND_FLAGS,
 };
-
-/**
- * The integration tier takes a third less CPU time on Node.js 24. Node.js 20 has no compile cache for the processes that the
- * tests start, and runs a full garbage collection after every few SQLite instances.
- */
-const FASTER_NODE = 'test/runtimes/node_modules/node/bin/node';
 
 /** `packages` are directories with their own lock file. Each of the `checks` counts as one test. */
 const TIERS = {
@@ -166,16 +151,15 @@ async function prepare() {
 
 /** Returns the result of each file. */
 async function runTests() {
-  const command = flags['own-node'] || !existsSync(FASTER_NODE) ? process.execPath : FASTER_NODE;
   // The core tier hardly waits, so it leaves no time for background work.
   const core = await runQueue('core');
-  const background = runQueue('background', { command, isBackground: true });
+  const background = runQueue('background', { isBackground: true });
   // These checks finish before the compat tests start, which write files where the checks read.
   const [integration] = await Promise.all([
-    runQueue('integration', { command }),
+    runQueue('integration'),
     runChecks('compat', { isBackground: true }),
   ]);
-  const others = await runQueue('own-node');
+  const others = await runQueue('runtimes and compat');
   return [...core, ...integration, ...others, ...(await background)];
 }
 
@@ -189,8 +173,7 @@ async function runQueue(queue, options = {}) {
     `--reporter=${flags.verbose ? 'default' : 'minimal'}`,
     '--reporter=./scripts/tests/reporter.mjs',
   ];
-  const name =
-    queue === 'own-node' ? `tests on Node.js ${process.versions.node}` : `${queue} tests`;
+  const name = `${queue} tests`;
   const ok = await run(name, [VITEST, 'run', ...args], { ...options, live: true });
   const results = paths.map((path) => readResult(path) ?? unfinished(path));
   const statuses = results.flatMap(({ tests }) => tests.map(({ status }) => status));
@@ -260,7 +243,6 @@ function selectFiles() {
 const { values: flags, positionals } = parseArgs({
   options: {
     built: { type: 'boolean' },
-    'own-node': { type: 'boolean' },
     record: { type: 'boolean' },
     verbose: { type: 'boolean' },
   },
@@ -271,7 +253,7 @@ process.chdir(join(import.meta.dirname, '..'));
 const files = selectFiles();
 await prepare();
 const results = await runTests();
-if (isNodeOfTheTable() && SUPPORT_TIERS.every((name) => selected.includes(name))) {
+if (SUPPORT_TIERS.every((name) => selected.includes(name))) {
   checkSupportTable(results);
 }
 if (flags.record) recordDurations(files);

@@ -23,7 +23,6 @@ jobs:
           - applications
           - mutants
           - more-seeds
-          - own-node
           - newest-packages
     name: ${{ matrix.names }}
     runs-on: ubuntu-24.04
@@ -39,7 +38,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
-          node-version: 20
+          node-version: 26
           package-manager-cache: false
       # Git and Firefox refuse another user's directories.
       - run: chown -R root "$GITHUB_WORKSPACE" "$HOME"

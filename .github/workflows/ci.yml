@@ -26,11 +26,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
-          node-version: 20
+          node-version: 26
       - run: npm ci
       - run: npm test
       # The other tiers run only on Linux, so this is the test of real processes on macOS and Windows.
-      - run: npx vitest run test/integration/faults/kill.own-node.test.ts
+      - run: npx vitest run test/integration/faults/kill.test.ts
       - run: npm run check
         if: ${{ !cancelled() && runner.os == 'Linux' }}
 
@@ -59,7 +59,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
-          node-version: 20
+          node-version: 26
       - run: sudo apt-get update && sudo apt-get install --yes ${{ matrix.tools }}
       - run: npm ci
       - run: npm run test:${{ matrix.tier }}

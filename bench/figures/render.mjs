@@ -1,8 +1,8 @@
 /**
  * Renders stored results into the charts, and into the regions between `<!-- figures: NAME -->` and `<!-- /figures -->`.
  *
- * A renderer reads a section with `from(section)`. That has the `names` of its records, `get(name)` for one of them, and
- * `option(flag)` for a number in the command that measured them.
+ * A renderer reads a section with `from(section)`. That has the `names` of its records, `get(name)` for one of them, the
+ * version of `node`, and `option(flag)` for a number in the command that measured them.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -49,9 +49,10 @@ export function readResults() {
 function reader(results, commands = new Set()) {
   return (section) => {
     if (!results[section]) throw new NotMeasured();
-    const { command, records } = results[section];
+    const { command, node, records } = results[section];
     commands.add(command);
     return {
+      node,
       names: Object.keys(records),
       option: (flag) => Number(new RegExp(`--${flag} (\\S+)`).exec(command)[1]),
       get(name) {

@@ -1,7 +1,6 @@
 /**
  * What `figures.mjs` runs, in order. In a command, `{A|B}` is A in a full run and B with `--quick`. `seconds` is the usual
- * duration of a full run on two cores. better-sqlite3 needs the Node.js of `test/runtimes`, which `newNode` selects.
- * `prepare` runs before the section's time limit starts.
+ * duration of a full run on two cores. `prepare` runs before the section's time limit starts.
  */
 import { hiqliteProgram } from '../peers/competitors.mjs';
 import { installPglite } from '../support/pages.mjs';
@@ -52,23 +51,19 @@ export const SECTIONS = {
   },
   reads: {
     seconds: 20,
-    newNode: true,
     command: 'reads.mjs --native test/compat/drop-in/drivers --rows {200000|4000} --rounds {5|1}',
   },
   drivers: {
     seconds: 75,
-    newNode: true,
     command: `drivers.mjs read single batch application ${DRIVER_ROUNDS}`,
   },
   'drivers-alone': {
     seconds: 30,
-    newNode: true,
     command: `drivers.mjs read single batch --nodes 1 ${DRIVER_ROUNDS}`,
   },
-  'driver-start': { seconds: 15, newNode: true, command: 'driver-start.mjs --rounds {7|1}' },
+  'driver-start': { seconds: 15, command: 'driver-start.mjs --rounds {7|1}' },
   'driver-files': {
     seconds: 110,
-    newNode: true,
     command: 'driver-files.mjs --megabytes {1000|2} --rounds {3|1}',
   },
   contention: {

@@ -1,7 +1,6 @@
 /** One node beside the SQLite that a runtime or a web page can use directly. `render.mjs` describes `from`. */
 import { duration, number, ratio, table } from './format.mjs';
 
-const RUNTIMES = { Bun: 'bun', Deno: 'deno', 'Node.js 24': 'node' };
 const RUNTIME_LOADS = { INSERT: 'insert', 'point read': 'read', 'start, read and exit': 'start' };
 const PAGE_LOADS = {
   'First start': 'start',
@@ -23,15 +22,16 @@ function pageRow(label, { quorlite, sqlite, pglite }) {
 
 export const SINGLE_NODE = {
   'single-node'(from) {
-    const { get } = from('single-node');
-    const rows = Object.entries(RUNTIMES).flatMap(([title, runtime]) =>
+    const { get, node } = from('single-node');
+    const runtimes = { Bun: 'bun', Deno: 'deno', [`Node.js ${Number.parseInt(node, 10)}`]: 'node' };
+    const rows = Object.entries(runtimes).flatMap(([title, runtime]) =>
       Object.entries(RUNTIME_LOADS).map(([label, load]) => {
         const { quorlite, native } = get(runtime)[load];
         const cells = [duration(quorlite.value), ...peerCells(native)];
         return [`${title}: ${label}`, ...cells];
       }),
     );
-    const memory = Object.entries(RUNTIMES).map(([title, runtime]) => {
+    const memory = Object.entries(runtimes).map(([title, runtime]) => {
       const { quorlite, native } = get(runtime).mib;
       return `${number(quorlite.value - native.value, 2)} MiB on ${title}`;
     });

@@ -12,7 +12,6 @@ const FILE = fileURLToPath(import.meta.url);
 const BIN = join(FILE, '..', '..', '..', 'test', 'runtimes', 'node_modules', '.bin');
 const RUNTIMES = [
   { name: `Node ${process.versions.node.split('.')[0]}`, bin: process.execPath, entry: 'index' },
-  { name: 'Node 24', bin: join(BIN, 'node'), entry: 'index' },
   { name: 'Deno', bin: join(BIN, 'deno'), args: ['run', '-A'], entry: 'deno' },
   { name: 'Bun', bin: join(BIN, 'bun'), entry: 'bun' },
 ];

@@ -10,7 +10,6 @@ const ROOT = join(import.meta.dirname, '../..');
 const RUNTIMES = join(ROOT, 'test/runtimes/node_modules/.bin');
 const COMMANDS = {
   node: [process.execPath],
-  node24: [join(RUNTIMES, 'node')],
   bun: [join(RUNTIMES, 'bun')],
   deno: [join(RUNTIMES, 'deno'), 'run', '-A'],
 };

@@ -1,5 +1,5 @@
 # Run in the repository root: docker build -f deploy/image/Dockerfile -t quorlite:VERSION .
-ARG BASE=docker.io/library/node:24-slim
+ARG BASE=docker.io/library/node:26-slim
 FROM ${BASE} AS build
 WORKDIR /src
 COPY package.json package-lock.json ./

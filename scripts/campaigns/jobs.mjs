@@ -60,12 +60,6 @@ function campaigns({ minutes, seeds }) {
         'test/compat/bindings/oldest',
       ],
     },
-    // CI runs most of this tier on Node.js 24.
-    'own-node': {
-      args: ['scripts/test.mjs', 'integration', '--own-node', '--built'],
-      packages: INTEGRATION_PACKAGES,
-      runsAlone: true,
-    },
     // Samples have fixed ports, and more-seeds runs the same ones.
     'newest-packages': {
       args: ['scripts/newest-packages.mjs'],

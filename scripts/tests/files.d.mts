@@ -1,4 +1,4 @@
-export type Queue = 'core' | 'integration' | 'background' | 'own-node';
+export type Queue = 'core' | 'integration' | 'background' | 'runtimes and compat';
 
 export const CI_TIERS: readonly string[];
 export function listTestFiles(): string[];

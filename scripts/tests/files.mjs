@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 
 /** The suffixes of the integration tier. CONTRIBUTING.md explains them. */
-const SUFFIX = /\.(slow|background|own-node)\.test\.ts$/;
+const SUFFIX = /\.(slow|background)\.test\.ts$/;
 const TIER_DIRECTORY = /^test\/(core|integration|runtimes|compat|platforms|campaigns)\//;
 
 export const CI_TIERS = ['core', 'integration', 'runtimes', 'compat'];
@@ -33,10 +33,9 @@ export function tierOf(path) {
   return hasSuffix && tier !== 'integration' ? undefined : tier;
 }
 
-/** Each queue is one run of Vitest. `own-node` has all later files that run on the runner's Node.js. */
+/** Each queue is one run of Vitest. The platforms tier shares the last one. */
 export function queueOf(path) {
-  const suffix = suffixOf(path);
-  if (suffix === 'background' || suffix === 'own-node') return suffix;
+  if (suffixOf(path) === 'background') return 'background';
   const tier = tierOf(path);
-  return tier === 'core' || tier === 'integration' ? tier : 'own-node';
+  return tier === 'core' || tier === 'integration' ? tier : 'runtimes and compat';
 }

@@ -15,7 +15,7 @@ const SUITES = [
   'src/storage/page-backing/file.slow',
   'src/runtime/node/start-node',
   'test/integration/devices/offline/node',
-  'test/integration/faults/kill.own-node',
+  'test/integration/faults/kill',
   'test/integration/faults/damaged',
 ];
 

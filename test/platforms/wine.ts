@@ -19,7 +19,7 @@ import { ensureBuilt } from '../support/build.ts';
 import { eventually } from '../support/process-cluster.ts';
 import { ROOT } from '../support/source.ts';
 
-const NODE_VERSION = '22.22.2';
+const NODE_VERSION = '26';
 const DOWNLOAD = join(ROOT, 'node_modules', '.cache', `windows-node-${NODE_VERSION}`);
 const GIVEN_NODE = process.env['WINDOWS_NODE'];
 

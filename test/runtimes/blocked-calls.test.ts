@@ -3,10 +3,9 @@ import { execFileSync, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'vitest';
-import { ciOrCampaign } from '../support/campaign.ts';
 import { lineOf } from '../support/cli.ts';
 import { freePorts, type NodeProcess, ProcessCluster } from '../support/process-cluster.ts';
-import { DISTINCT_RUNTIMES, SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { SERVER_RUNTIMES } from '../support/runtimes.ts';
 import { works } from '../support/small-disk.ts';
 
 const timeout = 120_000;
@@ -71,7 +70,7 @@ describe.skipIf(isWindows).concurrent('blocked calls', { timeout }, () => {
     },
   );
 
-  for (const { name, missing, command } of ciOrCampaign(DISTINCT_RUNTIMES, SERVER_RUNTIMES)) {
+  for (const { name, missing, command } of SERVER_RUNTIMES) {
     test.skipIf(missing)(`${name}: a blocked server ends at diskStallMs`, async (context) => {
       const node = await serve(context, 'diskStallMs=5000', command);
       await block(node);

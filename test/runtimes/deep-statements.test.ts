@@ -84,7 +84,7 @@ test.skipIf(NO_CHROMIUM !== null)(
   },
 );
 
-for (const runtime of ciOrCampaign([], (['deno', 'bun', 'node 24'] as const).map(serverRuntime))) {
+for (const runtime of ciOrCampaign([], (['deno', 'bun', 'node'] as const).map(serverRuntime))) {
   test.skipIf(runtime.missing !== '')(`${runtime.column} ${runtime.missing}`, OPTIONS, async () => {
     const [port] = await freePorts(1);
     const config = `{ storage: 'memory', log: 'error', listen: '127.0.0.1:${port}' }`;

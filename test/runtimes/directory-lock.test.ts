@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { DISTINCT_RUNTIMES, type ServerRuntime, serverRuntime } from '../support/runtimes.ts';
+import { NODE, SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../support/runtimes.ts';
 import { ROOT } from '../support/source.ts';
 
 /** Locks the directory, or a local file of the drivers, and prints the result. Releases it after a line of input. */
@@ -33,10 +33,9 @@ const PROGRAM = `
     console.log(error.message);
   }`;
 
-const NODE = serverRuntime('node');
 const CONTAINER = ['unshare', '-Urn'];
 const hasContainers = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'true']).status === 0;
-const hasRuntimes = DISTINCT_RUNTIMES.every(({ missing }) => missing === '');
+const hasRuntimes = SERVER_RUNTIMES.every(({ missing }) => missing === '');
 
 let folder = '';
 let count = 0;
@@ -91,10 +90,10 @@ describe.runIf(process.platform === 'linux')('on Linux', { timeout: 60_000 }, ()
     'without flock, each runtime excludes the others in other containers until it is killed',
     async () => {
       const path = newDirectory();
-      for (const runtime of [...DISTINCT_RUNTIMES, NODE]) {
+      for (const runtime of [...SERVER_RUNTIMES, NODE]) {
         const holder = await lock(runtime, path, 'bare', CONTAINER);
         expect(holder.output, runtime.name).toBe('locked');
-        for (const other of DISTINCT_RUNTIMES)
+        for (const other of SERVER_RUNTIMES)
           expect((await lock(other, path, 'bare')).output, other.name).toContain('is in use');
         expect((await lock(NODE, path, 'flock')).output).toContain('is in use');
         await holder.kill();

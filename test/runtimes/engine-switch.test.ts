@@ -18,7 +18,7 @@ import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const TIMEOUT_MS = 180_000;
-const SERVERS = (['node 24', 'deno', 'bun'] as const).map(serverRuntime);
+const SERVERS = (['node', 'deno', 'bun'] as const).map(serverRuntime);
 const missing = SERVERS.map((runtime) => runtime.missing).find((text) => text !== '') ?? '';
 const NEW = `${CURRENT_VERSION}/1`;
 const EARLIER = `${EARLIER_VERSION}/1`;
@@ -41,7 +41,7 @@ async function marks(db: Client): Promise<unknown[]> {
   return (await db.queryRaw('SELECT mark FROM t GROUP BY mark ORDER BY min(rowid)')).rows.flat();
 }
 
-describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
+describe.skipIf(missing !== '')(`Node.js, Deno and Bun ${missing}`, () => {
   test.each([
     ['sqljs to sqlite, on request', 'sqljs', ON_SQLJS],
     [

@@ -22,11 +22,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { VERSION } from '../../src/runtime/version.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ciOrCampaign } from '../support/campaign.ts';
 import { DATABASE_MODULES, samples, writeFiles } from '../support/doc-samples.ts';
 import { App } from '../support/framework-app.ts';
 import { freePorts } from '../support/process-cluster.ts';
-import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../support/runtimes.ts';
+import { NODE, SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../support/runtimes.ts';
 import { ROOT } from '../support/source.ts';
 
 const timeout = 120_000;
@@ -101,9 +100,7 @@ const COPIES = `
   }));
   await next.shutdown();`;
 
-const DISTINCT = SERVER_RUNTIMES.filter(({ name }) => name !== 'node');
-
-for (const runtime of ciOrCampaign(DISTINCT, [...SERVER_RUNTIMES])) {
+for (const runtime of SERVER_RUNTIMES) {
   const { name, missing } = runtime;
   test.skipIf(missing)(
     `${name}: copies of the package share a node ${missing}`,
@@ -171,9 +168,7 @@ function routesWith(database: string, more: readonly string[]): Record<string, s
 }
 
 test('the routes share an embedded database, and the hooks close it', { timeout }, async () => {
-  expect(await run(serverRuntime('node'), routesWith(DATABASE_MODULES.embedded, []))).toEqual([
-    1, 2, 3,
-  ]);
+  expect(await run(NODE, routesWith(DATABASE_MODULES.embedded, []))).toEqual([1, 2, 3]);
 });
 
 test('the routes and the serverless function reach a remote database', { timeout }, async () => {
@@ -188,7 +183,7 @@ test('the routes and the serverless function reach a remote database', { timeout
     await server.client.execute('CREATE TABLE visits (id INTEGER PRIMARY KEY)');
     const files = routesWith(DATABASE_MODULES.remote, ['app/edge/route.js', 'api/visits.js']);
     const variables = { QUORLITE_URL: server.url, QUORLITE_TOKEN: secretApi };
-    expect(await run(serverRuntime('node'), files, variables)).toEqual([1, 2, 3, 4, 5]);
+    expect(await run(NODE, files, variables)).toEqual([1, 2, 3, 4, 5]);
   } finally {
     await server.shutdown();
   }

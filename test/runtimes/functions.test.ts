@@ -65,10 +65,10 @@ function clientOf(url: string): Client {
   return client;
 }
 
-// The expected results come from Node 20, and Deno and Chromium cover later versions of V8.
-const SERVERS = (['deno', 'bun', 'node 24'] as const).map(serverRuntime);
+// The expected results come from Node.js.
+const SERVERS = (['deno', 'bun'] as const).map(serverRuntime);
 
-for (const runtime of ciOrCampaign(SERVERS.slice(0, 2), SERVERS)) {
+for (const runtime of SERVERS) {
   test.skipIf(runtime.missing !== '')(`${runtime.column} ${runtime.missing}`, OPTIONS, async () => {
     const [port] = await freePorts(1);
     const config = `{ storage: 'memory', log: 'warn', listen: '127.0.0.1:${port}', ${FUNCTIONS} }`;

@@ -12,8 +12,8 @@ import { proves } from '../support/proves.ts';
 import { serverRuntime } from '../support/runtimes.ts';
 
 const GUIDES = [
-  { name: 'node 24', guide: 'node', below: '/db', hono: false },
-  { name: 'node 24', guide: 'node', below: '/db', hono: true },
+  { name: 'node', guide: 'node', below: '/db', hono: false },
+  { name: 'node', guide: 'node', below: '/db', hono: true },
   { name: 'deno', guide: 'deno', below: '', hono: false },
   { name: 'deno', guide: 'deno', below: '/db', hono: true },
   { name: 'bun', guide: 'bun', below: '', hono: false },

@@ -4,17 +4,16 @@ import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'vitest';
 import { ensureBuilt } from '../support/build.ts';
-import { ciOrCampaign } from '../support/campaign.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { freePorts, SHORT_LIVED } from '../support/process-cluster.ts';
 import { emptyProject } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
 
 // Bun has no way to list what is pending.
-const RUNTIMES = (['node', 'node 24', 'deno'] as const).map(serverRuntime);
+const RUNTIMES = (['node', 'deno'] as const).map(serverRuntime);
 
 // The program mostly waits, so the runtimes overlap.
-for (const runtime of ciOrCampaign(RUNTIMES.slice(1), RUNTIMES)) {
+for (const runtime of RUNTIMES) {
   test
     .skipIf(runtime.missing !== '')
     .concurrent(
@@ -32,7 +31,7 @@ for (const runtime of ciOrCampaign(RUNTIMES.slice(1), RUNTIMES)) {
         const [command, ...args] =
           runtime.name === 'deno'
             ? [...runtime.command.slice(0, -2), 'test', '-A', '--no-check', 'sample.ts']
-            : [...runtime.command, ...(runtime.name === 'node' ? SHORT_LIVED : [])];
+            : [...runtime.command, ...SHORT_LIVED];
         const env = { ...process.env, NO_COLOR: '1', PORTS: (await freePorts(4)).join() };
         const failure = await new Promise((resolve) => {
           execFile(command!, [...args, 'program.mjs'], { cwd, env }, (error, stdout) =>

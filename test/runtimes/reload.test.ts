@@ -13,7 +13,7 @@ const PRELOAD = './node_modules/quorlite/dist/node/register.js';
 const RUNS = 'setInterval(() => {}, 1000);';
 
 interface Mode {
-  readonly runtime: 'bun' | 'deno' | 'node 24';
+  readonly runtime: 'bun' | 'deno' | 'node';
   readonly args: string;
   /** The program's last statement. */
   readonly last: string;
@@ -41,7 +41,7 @@ const MODES: Mode[] = [
     signal: 'SIGINT',
     exit: 0,
   },
-  { runtime: 'node 24', args: '--watch', last: RUNS, exit: 0 },
+  { runtime: 'node', args: '--watch', last: RUNS, exit: 0 },
 ];
 
 function program(version: number, last: string): string {
@@ -71,7 +71,7 @@ for (const { runtime, args, last, prints = '', signal = 'SIGTERM', exit = signal
       'src/app.test.js': program(1, last),
     });
     const start = runtime === 'deno' ? command.slice(0, -2) : command;
-    const preload = runtime === 'node 24' ? '--import' : '--preload';
+    const preload = runtime === 'node' ? '--import' : '--preload';
     const env = { ...process.env, NO_COLOR: '1', QUORLITE_REPLICATED_FILES: 'a.db' };
     const app = new App([...start, ...args.split(' '), preload, PRELOAD, file], folder, 0, env);
     onTestFinished(async () => {

@@ -1,5 +1,5 @@
 /**
- * Tests observers on the other server runtimes; `test/integration/cluster/observer.own-node.test.ts` covers Node 20.
+ * Tests observers on the other server runtimes; `test/integration/cluster/observer.test.ts` covers Node.js.
  * Each replicates the same server, is killed, and resumes.
  */
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Node 24, Deno and Bun as servers: each alone, and in one cluster with Node 20. */
+/** Node.js, Deno and Bun as servers: each alone, and together in one cluster. */
 
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

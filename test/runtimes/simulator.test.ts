@@ -62,8 +62,8 @@ async function expectSame(run: (seed: number) => Promise<string>): Promise<void>
   }
 }
 
-// The expected hashes come from Node 20, and Deno and Chromium cover later versions of V8.
-const OTHERS = SERVER_RUNTIMES.filter(({ name }) => !name.startsWith('node'));
+// The expected hashes come from Node.js.
+const OTHERS = SERVER_RUNTIMES.filter(({ name }) => name !== 'node');
 
 for (const runtime of ciOrCampaign(OTHERS, [...SERVER_RUNTIMES])) {
   const { column, missing } = runtime;

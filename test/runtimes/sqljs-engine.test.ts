@@ -1,5 +1,5 @@
 /**
- * A short test of the sql.js engine on each runtime: results and database must match Node 20, and
+ * A short test of the sql.js engine on each runtime: results and database must match Node.js, and
  * the server runtimes form one cluster with a database larger than their page cache.
  */
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -18,7 +18,7 @@ import { WORKER_HOSTS } from './worker-hosts.ts';
 const TIMEOUT_MS = 120_000;
 const KIB = 1024;
 const CACHE_BYTES = 512 * KIB;
-const SERVERS = (['node 24', 'deno', 'bun'] as const).map(serverRuntime);
+const SERVERS = (['node', 'deno', 'bun'] as const).map(serverRuntime);
 const missing = SERVERS.map((runtime) => runtime.missing).find((text) => text !== '') ?? '';
 const columns = SERVERS.map(({ column }) => column);
 
@@ -40,7 +40,7 @@ function clientOf(url: string): Client {
   return client;
 }
 
-describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
+describe.skipIf(missing !== '')(`Node.js, Deno and Bun ${missing}`, () => {
   test('form one cluster with a database ten times the page cache', {
     timeout: TIMEOUT_MS,
     ...proves(['The sql.js engine', 'Databases larger than memory'], ...columns),
@@ -76,9 +76,9 @@ describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
     expect(hashes).toContain(await exportHash(clients[0]!));
   });
 
-  test('Node 24 leads, loses its disk, and rejoins', {
+  test('Node.js leads, loses its disk, and rejoins', {
     timeout: TIMEOUT_MS,
-    ...proves(['Mixed-runtime clusters', 'Leader failover', 'Catch-up from a snapshot'], 'Node 24'),
+    ...proves(['Mixed-runtime clusters', 'Leader failover', 'Catch-up from a snapshot'], 'Node.js'),
   }, async () => {
     const cluster = await ProcessCluster.create(3, [], SERVERS.map(quorliteOn));
     undo.push(() => cluster.dispose());

@@ -9,7 +9,7 @@ import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { FIREFOX, launchFirefox } from '../support/firefox.ts';
-import { DISTINCT_RUNTIMES, SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { SERVER_RUNTIMES } from '../support/runtimes.ts';
 import { ROOT } from '../support/source.ts';
 import { launchWebKit, WEBKIT } from '../support/webkit.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
@@ -58,7 +58,7 @@ function runOn([command, ...flags]: readonly string[], code: string) {
   return spawnSync(command!, [...flags, 'server.js'], { cwd: folder, encoding: 'utf8', ...SLOW });
 }
 
-for (const { column, missing, command } of ciOrCampaign(DISTINCT_RUNTIMES, SERVER_RUNTIMES)) {
+for (const { column, missing, command } of SERVER_RUNTIMES) {
   describe.skipIf(missing !== '')(`on ${column} ${missing}`, SLOW, () => {
     test('with a listener, and none of ours remains', () => {
       const code = `process.on('unhandledRejection', ignore);

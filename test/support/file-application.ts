@@ -9,38 +9,37 @@ import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { ensureBuilt } from './build.ts';
 import { DriverProcess, type Variables, withDeclarations } from './driver-process.ts';
 import { freePorts, MAIN } from './process-cluster.ts';
-import { type ServerRuntime, serverRuntime } from './runtimes.ts';
+import { NODE, type ServerRuntime } from './runtimes.ts';
 import { ROOT } from './source.ts';
 
 const program = join(import.meta.dirname, 'file-program.mjs');
 const REGISTER = join(ROOT, 'dist/node/register.js');
 
-export const NODE_24: ServerRuntime = serverRuntime('node 24');
 /** Its programs can call `crashAt`. */
 export const WITH_CRASH_POINTS: ServerRuntime = {
-  ...NODE_24,
-  command: [...NODE_24.command, '--require', join(import.meta.dirname, 'crash-points.cjs')],
+  ...NODE,
+  command: [process.execPath, '--require', join(import.meta.dirname, 'crash-points.cjs')],
 };
 
 /** A suite that runs applications on the built package. It also sets the timeout of its file. */
 export function describeFiles(name: string, tests: () => void): void {
   ensureBuilt();
   vi.setConfig({ testTimeout: 180_000 });
-  describe.skipIf(NODE_24.missing)(`${name} ${NODE_24.missing}`, tests);
+  describe(name, tests);
 }
 
 export function startApplication(
   cwd: string,
   env: Variables = {},
-  { name, command }: ServerRuntime = NODE_24,
+  { name, command }: ServerRuntime = NODE,
 ): DriverProcess {
-  const flag = name.startsWith('node') ? '--import' : '--preload';
+  const flag = name === 'node' ? '--import' : '--preload';
   return new DriverProcess({ cwd, env, program, command: [...command, flag, REGISTER] });
 }
 
 /** The same program on real SQLite. */
 export function startOriginal(cwd: string): DriverProcess {
-  return new DriverProcess({ cwd, program, command: [...NODE_24.command, '--no-warnings'] });
+  return new DriverProcess({ cwd, program, command: [process.execPath, '--no-warnings'] });
 }
 
 /** Runs code in a new application, which then exits. */
@@ -63,7 +62,7 @@ export function withSqlite(path: string, sql: string = ''): unknown {
       console.log(JSON.stringify(check === 'ok' ? column('SELECT value FROM t ORDER BY rowid') : check));
     } catch (error) { console.log(JSON.stringify(error.message)); }
     db.close();`;
-  const { stdout } = spawnSync(NODE_24.command[0]!, ['-e', code, path, sql], { encoding: 'utf8' });
+  const { stdout } = spawnSync(process.execPath, ['-e', code, path, sql], { encoding: 'utf8' });
   return JSON.parse(stdout);
 }
 
@@ -78,7 +77,7 @@ export function fileOutput(
     cwd,
     env: { ...process.env, QUORLITE_TIMEOUT_MS: '30000', ...withDeclarations(env) },
   };
-  return promisify(execFile)(NODE_24.command[0]!, [MAIN, 'file', ...words], options);
+  return promisify(execFile)(process.execPath, [MAIN, 'file', ...words], options);
 }
 
 /** Runs `quorlite file`, and returns its result. */

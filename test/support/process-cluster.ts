@@ -92,13 +92,10 @@ export interface StartOptions {
 }
 
 /**
- * Most nodes in tests live for seconds, so V8 optimizes only their hottest code. Later versions of
- * V8 lack the second flag. The nodes of `quorliteOn`, the CLI tests and the examples use V8's defaults.
+ * Most nodes in tests live for seconds, so V8 optimizes only their hottest code. The nodes
+ * of `quorliteOn`, the CLI tests and the examples use V8's defaults.
  */
-export const SHORT_LIVED: readonly string[] = [
-  '--wasm-tiering-budget=50000000',
-  ...(process.version.startsWith('v20.') ? ['--interrupt-budget=1000000'] : []),
-];
+export const SHORT_LIVED: readonly string[] = ['--wasm-tiering-budget=50000000'];
 
 /** The default command line for `quorlite`, on the Node.js that runs the tests. */
 export const OWN_RUNTIME: readonly string[] = [process.execPath, ...SHORT_LIVED, MAIN];

@@ -21,7 +21,7 @@ export interface Proof {
  * name that is not in the support table.
  *
  * @example
- * test('restarts', { timeout: 60_000, ...proves('Read replicas', 'Node 20') }, async () => {});
+ * test('restarts', { timeout: 60_000, ...proves('Read replicas', 'Node.js') }, async () => {});
  */
 export function proves(
   feature: string | readonly string[],

@@ -1,18 +1,15 @@
 /** The server runtimes installed on this machine, and the commands that run them. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { MAIN } from './process-cluster.ts';
 import { ROOT } from './source.ts';
 
 const MODULES = join(ROOT, 'test', 'runtimes', 'node_modules');
 
-/** A `PATH` with Node.js 24 first, because Wrangler does not run on Node.js 20. */
-export const WRANGLER_PATH: string = [join(MODULES, '.bin'), process.env['PATH']].join(delimiter);
-
 /** A runtime and the command line that runs a script on it. */
 export interface ServerRuntime {
-  readonly name: 'node' | 'node 24' | 'deno' | 'bun';
+  readonly name: 'node' | 'deno' | 'bun';
   /** Its column of the support table. */
   readonly column: string;
   /** Why it cannot be tested here; '' when it can. */
@@ -42,18 +39,20 @@ function installed(
   return { name, column, missing, says, command: [...before, path, ...flags] };
 }
 
-/** Node 20 (the one that runs the tests), Node 24, Deno and Bun. */
+/** The Node.js that runs the tests. */
+export const NODE: ServerRuntime = {
+  name: 'node',
+  column: 'Node.js',
+  missing: '',
+  says: /^node /,
+  command: [process.execPath],
+};
+
 export const SERVER_RUNTIMES: readonly ServerRuntime[] = [
-  { name: 'node', column: 'Node 20', missing: '', says: /^node /, command: [process.execPath] },
-  installed('node 24', 'Node 24', 'node', /^node 24\./),
+  NODE,
   installed('deno', 'Deno', 'deno', /^deno 2\./, ['run', '-A'], denoEnvironment()),
   installed('bun', 'Bun', 'bun', /^bun 1\./),
 ];
-
-/** One version of each runtime, for code that does not depend on the version of Node.js. */
-export const DISTINCT_RUNTIMES: readonly ServerRuntime[] = SERVER_RUNTIMES.filter(
-  ({ name }) => name !== 'node 24',
-);
 
 export function serverRuntime(name: ServerRuntime['name']): ServerRuntime {
   return SERVER_RUNTIMES.find((runtime) => runtime.name === name)!;

@@ -3,10 +3,9 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
 
 export type Environment = Readonly<Record<string, string>>;
 
@@ -44,11 +43,9 @@ export interface Application {
   logIn(url: string): Promise<Records>;
 }
 
-export const NODE_24: string = serverRuntime('node 24').command[0]!;
 export const EMAIL = 'admin@example.com';
 export const PASSWORD = 'A-password-1234';
 
-const PATH = [dirname(NODE_24), process.env['PATH']].join(delimiter);
 const START_TIMEOUT_MS = 400_000;
 const OUTPUT_CHARS = 20_000;
 
@@ -69,14 +66,14 @@ export function install({ name, download }: Application): void {
   download?.();
 }
 
-/** Runs a command of an installation, with Node.js 24. */
+/** Runs a command of an installation. */
 export function run(
   cwd: string,
   command: string,
   args: readonly string[],
   env: Environment = {},
 ): void {
-  execFileSync(command, args, { cwd, env: { ...process.env, PATH, ...env }, stdio: 'pipe' });
+  execFileSync(command, args, { cwd, env: { ...process.env, ...env }, stdio: 'pipe' });
 }
 
 export function writeFiles(directory: string, files: Readonly<Record<string, string>> = {}): void {
@@ -171,12 +168,12 @@ export class Instance {
     const { directory } = this;
     this.url = `http://127.0.0.1:${ports[0]}`;
     writeFiles(this.directory, this.#application.settings?.(ports));
-    const child = spawn(NODE_24, ['--import', driver, ...args], {
+    const child = spawn(process.execPath, ['--import', driver, ...args], {
       cwd: directory,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
-        PATH,
+        PATH: process.env['PATH'],
         HOME: directory,
         NO_COLOR: '1',
         DO_NOT_TRACK: '1',

@@ -18,7 +18,6 @@ import {
   type Environment,
   Instance,
   install,
-  NODE_24,
   type Records,
 } from './application.ts';
 import { betterAuth } from './better-auth.ts';
@@ -123,7 +122,9 @@ function originalsOf(path: string): string[] {
 function expectMirrors(files: readonly string[]): void {
   expect(files).not.toEqual([]);
   for (const path of files) {
-    const found = execFileSync(NODE_24, ['--no-warnings', '-e', PROBE, path], { encoding: 'utf8' });
+    const found = execFileSync(process.execPath, ['--no-warnings', '-e', PROBE, path], {
+      encoding: 'utf8',
+    });
     expect(JSON.parse(found), path).toEqual({
       integrity: 'ok',
       hasTables: true,
@@ -159,7 +160,9 @@ async function expectToLeave(
     expect(stdout).toContain('is now an ordinary SQLite file');
   }
   if (leave)
-    execFileSync(NODE_24, ['--input-type=module', '-e', leave], { cwd: instance.directory });
+    execFileSync(process.execPath, ['--input-type=module', '-e', leave], {
+      cwd: instance.directory,
+    });
   await instance.start(DRIVERS.original);
   const records = await instance.logIn();
   await records.create('after leaving');

@@ -1,14 +1,7 @@
 /** A Next.js project that is built once. Each instance serves that build from its own working directory. */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  DRIVERS,
-  type Environment,
-  LOOPBACK_ONLY,
-  NODE_24,
-  run,
-  writeFiles,
-} from './application.ts';
+import { DRIVERS, type Environment, LOOPBACK_ONLY, run, writeFiles } from './application.ts';
 
 export const NO_TELEMETRY: Environment = { NEXT_TELEMETRY_DISABLED: '1' };
 
@@ -47,7 +40,7 @@ export class NextProject {
       NODE_OPTIONS: LOOPBACK_ONLY,
     };
     for (const args of [...before, [this.#cli, 'build']])
-      run(directory, NODE_24, ['--import', DRIVERS.quorlite, ...args], env);
+      run(directory, process.execPath, ['--import', DRIVERS.quorlite, ...args], env);
     writeFiles(directory, { built: '' });
   }
 }

@@ -4,7 +4,7 @@
  */
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Application, NODE_24, request } from './application.ts';
+import { type Application, request } from './application.ts';
 
 const TOKEN = 'a-token-of-the-test-0123456789abcdef';
 
@@ -73,7 +73,7 @@ export const openclaw: Application = {
     QUORLITE_LOCAL_FILES: '/**/*lock.sqlite,/**/*.generation-writer.sqlite,.cache',
     TMPDIR: join(directory, 'tmp'),
     // Without these three, a failed start looks for other programs, and launches one to repair the installation.
-    PATH: dirname(NODE_24),
+    PATH: dirname(process.execPath),
     OPENCLAW_PATH_BOOTSTRAPPED: '1',
     OPENCLAW_SUPERVISOR_MODE: 'external',
   }),

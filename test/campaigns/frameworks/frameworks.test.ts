@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { appendFileSync, cpSync, existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
@@ -16,20 +16,17 @@ import {
 } from '../../support/doc-samples.ts';
 import { App } from '../../support/framework-app.ts';
 import { freePorts } from '../../support/process-cluster.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 const exec = promisify(execFile);
 const timeout = 900_000;
 const TOKEN = 'a secret of sixteen characters';
 const MODULES = join(import.meta.dirname, 'node_modules');
-const node24 = serverRuntime('node 24');
-const missing =
-  node24.missing || (existsSync(MODULES) ? '' : '(needs npm ci in test/campaigns/frameworks)');
+const missing = existsSync(MODULES) ? '' : '(needs npm ci in test/campaigns/frameworks)';
 
 const env: NodeJS.ProcessEnv = {
   HOME: process.env['HOME'],
-  PATH: [dirname(node24.command[0]!), process.env['PATH']].join(delimiter),
+  PATH: process.env['PATH'],
   NEXT_TELEMETRY_DISABLED: '1',
   NUXT_TELEMETRY_DISABLED: '1',
   DO_NOT_TRACK: '1',

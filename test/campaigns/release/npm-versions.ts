@@ -5,7 +5,7 @@ import { ROOT } from '../../support/source.ts';
 
 export const NPM_VERSIONS: readonly string[] = ['11.19.1', '12.2.3'];
 
-/** Node.js 24 as in the workflow, Deno and Bun. */
+/** Deno and Bun. */
 const RUNTIMES = join(ROOT, 'test', 'runtimes', 'node_modules', '.bin');
 
 /** Installs npm in `directory`, and returns a `PATH` that has it and the runtimes. */

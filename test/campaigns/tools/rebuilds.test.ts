@@ -11,12 +11,10 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { buildGo, NO_GO } from '../../support/go.ts';
 import { INSTALL_MS, NO_PYTHON } from '../../support/moto.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
 import { python, sampleNamed } from './recipes.ts';
 
 const HERE = import.meta.dirname;
 const MODULES = join(HERE, 'node_modules');
-const NODE_24 = serverRuntime('node 24').command;
 const TOKEN = 'the-token-of-the-tool-tests';
 
 interface Tool {
@@ -82,7 +80,7 @@ async function expectChildrenKept(tool: Tool): Promise<void> {
 }
 
 describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => {
-  const script = () => [[...NODE_24, 'migrate.mjs']];
+  const script = () => [[process.execPath, 'migrate.mjs']];
 
   test('MikroORM', () => expectChildrenKept({ project: 'mikro-orm', commands: script }));
 
@@ -91,7 +89,7 @@ describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => 
   );
 
   test("Payload's migrate", () => {
-    const payload = [...NODE_24, join(MODULES, 'payload/bin.js')];
+    const payload = [process.execPath, join(MODULES, 'payload/bin.js')];
     return expectChildrenKept({
       project: 'payload',
       env: { PAYLOAD_CONFIG_PATH: 'payload.config.mjs' },
@@ -104,7 +102,7 @@ describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => 
   });
 
   test("Prisma's db push", () => {
-    const prisma = [...NODE_24, join(MODULES, 'prisma/build/index.js')];
+    const prisma = [process.execPath, join(MODULES, 'prisma/build/index.js')];
     return expectChildrenKept({
       project: 'prisma',
       // Turns off its telemetry and update check.

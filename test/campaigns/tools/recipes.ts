@@ -9,7 +9,6 @@ import { type Block, fencedBlocks } from '../../support/doc-blocks.ts';
 import { isShell, outputMismatch } from '../../support/expected-output.ts';
 import { pythonEnvironment } from '../../support/moto.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 const PAGE = 'docs/guides/compat/third-party-tools.md';
@@ -84,7 +83,6 @@ export async function runRecipe(heading: string, tools: NodeJS.ProcessEnv = {}):
 
   const goPrograms = join(cluster.directory, 'bin');
   const path = [
-    dirname(serverRuntime('node 24').command[0]!),
     goPrograms,
     ...(tools['PYTHONPATH'] ? [join(tools['PYTHONPATH'], 'bin')] : []),
     process.env['PATH'],

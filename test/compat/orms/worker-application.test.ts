@@ -21,7 +21,6 @@ import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
 import { MINIFLARE, MODULES, useProject } from '../../support/orm-cluster.ts';
 import { freePorts, patientClient } from '../../support/process-cluster.ts';
-import { WRANGLER_PATH } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 const GUIDE = 'docs/guides/workers.md';
@@ -76,7 +75,7 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     const bins = [kit, OWN].map((path) => join(path, '.bin'));
     const env = {
       ...process.env,
-      PATH: [...bins, WRANGLER_PATH].join(delimiter),
+      PATH: [...bins, process.env['PATH']].join(delimiter),
       HOME: folder,
       WRANGLER_SEND_METRICS: 'false',
       CLOUDFLARE_CF_FETCH_ENABLED: 'false',

@@ -33,7 +33,7 @@ import { DEPLOY_DENO, NO_DEPLOY_DENO } from '../../support/deploy-deno.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { outputMismatch } from '../../support/expected-output.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
-import { serverRuntime, WRANGLER_PATH } from '../../support/runtimes.ts';
+import { serverRuntime } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 import { releaseLists, shareLists } from './shared-lists.ts';
 
@@ -66,7 +66,6 @@ const env = {
   DENO_NO_UPDATE_CHECK: '1',
   WRANGLER_SEND_METRICS: 'false',
   CLOUDFLARE_CF_FETCH_ENABLED: 'false',
-  // Last, so that it supplies Bun and Deno but not Node.js.
   PATH: [process.env['PATH'], join(ROOT, 'test/runtimes/node_modules/.bin')].join(delimiter),
 };
 
@@ -146,7 +145,7 @@ async function consecutivePorts(count: number): Promise<number[]> {
   return ports.at(-1)! - ports[0]! === count - 1 ? ports : consecutivePorts(count);
 }
 
-async function openExample(name: string, PATH: string = env.PATH) {
+async function openExample(name: string) {
   const cwd = mkdtempSync(join(scratch, `${name}-`));
   cpSync(join(scratch, 'package/examples', name), cwd, { recursive: true });
   if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
@@ -158,7 +157,7 @@ async function openExample(name: string, PATH: string = env.PATH) {
   for (const file of readdirSync(cwd).filter((one) => /\.([jt]sx?|jsonc)$/.test(one))) {
     writeFileSync(join(cwd, file), withPorts(readFileSync(join(cwd, file), 'utf8')));
   }
-  const options = { cwd, env: { ...env, PATH } };
+  const options = { cwd, env };
   const shell = async (code: string) => (await exec('sh', ['-ec', code], options)).stdout;
   return {
     blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) =>
@@ -226,7 +225,7 @@ test.skipIf(NO_DEPLOY_DENO)(`deno-deploy-replica ${NO_DEPLOY_DENO}`, { timeout }
 });
 
 test('worker-per-tenant', { timeout }, async () => {
-  const example = await openExample('worker-per-tenant', WRANGLER_PATH);
+  const example = await openExample('worker-per-tenant');
   const commands = example.blocks[0]!.split('\n');
   await example.shell(commands.slice(0, -1).join('\n'));
   const app = example.start(commands.at(-1)!);
@@ -449,15 +448,15 @@ async function useOfflineTodos(): Promise<void> {
   expect((await example.unignored()).filter((name) => name.endsWith('/'))).toEqual(['migrations/']);
 }
 
-async function installSharedLists(PATH?: string) {
-  const example = await openExample('shared-lists', PATH);
+async function installSharedLists() {
+  const example = await openExample('shared-lists');
   await example.shell(example.blocks[0]!.split('\n')[0]!);
   return example;
 }
 
 /** Runs the last command of one of the README's blocks. */
-async function startSharedLists(block: number, port: number, PATH?: string) {
-  const example = await installSharedLists(PATH);
+async function startSharedLists(block: number, port: number) {
+  const example = await installSharedLists();
   // Vitest's NODE_ENV would select React's development build.
   const command = `env -u NODE_ENV ${example.blocks[block]!.split('\n').at(-1)}`;
   let app = example.start(command);
@@ -490,7 +489,7 @@ browserTest(`shared-lists through three releases ${NO_CHROMIUM ?? ''}`, { timeou
 });
 
 browserTest(`shared-lists on a Durable Object ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
-  await shareLists(await startSharedLists(1, 3001, WRANGLER_PATH));
+  await shareLists(await startSharedLists(1, 3001));
 });
 
 test('shared-lists passes its rule tests', { timeout }, async () => {

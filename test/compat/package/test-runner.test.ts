@@ -62,22 +62,22 @@ test('a run reports the failures of every queue, and its durations can be record
   const root = project({
     'src/a.background.test.ts': PASSES,
     'src/b.background.test.ts': 'test("fails", () => expect(1).toBe(2));',
-    'src/c.own-node.test.ts': 'throw new Error("cannot load");',
+    'test/runtimes/c.test.ts': 'throw new Error("cannot load");',
     'src/d.slow.test.ts': 'test("dies", () => process.kill(process.pid, "SIGKILL"));',
     'test/durations.json': '{ "src/b.background.test.ts": 777, "src/deleted.test.ts": 1 }',
   });
-  const { stdout } = run(root, 'scripts/test.mjs', 'integration', '--built');
+  const { stdout } = run(root, 'scripts/test.mjs', 'integration', 'runtimes', '--built');
   expect(stdout).toContain('FAILED src/b.background.test.ts: fails\nAssertionError');
-  expect(stdout).toContain('src/c.own-node.test.ts: setup or cleanup\n    cannot load');
+  expect(stdout).toContain('test/runtimes/c.test.ts: setup or cleanup\n    cannot load');
   expect(stdout).toContain('src/d.slow.test.ts: the file did not run');
   expect(stdout).toMatch(/\n1 passed, 3 failed, 0 skipped\n$/);
 
-  expect(run(root, 'scripts/record-durations.mjs').stdout).toContain('integration: 3 of 4 files');
+  expect(run(root, 'scripts/record-durations.mjs').stdout).toContain('integration: 2 of 3 files');
   const { cpuSeconds } = readJson(root, '.test-results/src/a.background.test.ts.json');
   expect(readJson(root, 'test/durations.json')).toEqual({
     'src/a.background.test.ts': Number(cpuSeconds.toFixed(1)),
     'src/b.background.test.ts': 777,
-    'src/c.own-node.test.ts': expect.any(Number),
+    'test/runtimes/c.test.ts': expect.any(Number),
   });
 });
 

@@ -2,7 +2,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'vitest';
-import { WRANGLER_PATH } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 import type { Run } from './single-file.ts';
 
@@ -55,11 +54,7 @@ export function testWorkerTypes(user: () => string, run: Run): void {
       writeFileSync(join(folder, 'wrangler.jsonc'), configuration);
       writeFileSync(join(folder, 'index.ts'), PROGRAM);
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions: OPTIONS }));
-      await run(
-        'env',
-        [`PATH=${WRANGLER_PATH}`, 'WRANGLER_SEND_METRICS=false', WRANGLER, 'types'],
-        folder,
-      );
+      await run('env', ['WRANGLER_SEND_METRICS=false', WRANGLER, 'types'], folder);
       await run(join(ROOT, 'node_modules', '.bin', 'tsc'), ['-p', '.'], folder);
     },
     120_000,

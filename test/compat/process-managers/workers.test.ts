@@ -9,7 +9,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { emptyProject } from '../../support/program-kit.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
+import { NODE, serverRuntime } from '../../support/runtimes.ts';
 
 const PM2 = join(import.meta.dirname, 'node_modules/pm2/bin/pm2');
 const TENANTS = ['acme', 'zenith'];
@@ -47,7 +47,7 @@ async function startProxy() {
   return { requests, variables: { ...lower, ...upper } };
 }
 
-for (const { name, missing, command } of [serverRuntime('node 24'), serverRuntime('bun')]) {
+for (const { name, missing, command } of [NODE, serverRuntime('bun')]) {
   test.skipIf(missing)(
     `node:cluster on ${name} keeps tenants apart, and retires an owner`,
     async () => {

@@ -7,7 +7,6 @@ import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { SECRET } from '../../support/access.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { DriverProcess, NO_DECLARATIONS, scratchDirectory } from '../../support/driver-process.ts';
-import { NODE_24 } from '../../support/file-application.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import {
   NEWEST_RELEASE,
@@ -77,7 +76,7 @@ test('a shared device uploads and pulls', async () => {
 
 // This waits for the driver's timeout.
 if (ciOrCampaign(false, true))
-  test.skipIf(NODE_24.missing)('a drop-in driver times out, and applies nothing', async () => {
+  test('a drop-in driver times out, and applies nothing', async () => {
     const register = join(releasedBuild(NEWEST_RELEASE), 'dist/node/register.js');
     const { url, upgrade } = await startHeld();
     const old = new DriverProcess({
@@ -89,7 +88,7 @@ if (ciOrCampaign(false, true))
         QUORLITE_APPLICATION: undefined,
       },
       program: join(ROOT, 'test/support/file-program.mjs'),
-      command: [...NODE_24.command, '--import', register],
+      command: [process.execPath, '--import', register],
     });
     await old.run(`add('a.db', 1)`);
     const client = await upgrade();

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { type Client, startNode } from '../../../src/exports/index.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
-import { NODE_24, runOnce } from '../../support/file-application.ts';
+import { runOnce } from '../../support/file-application.ts';
 import { Provider } from '../../support/jwt-provider.ts';
 import { unpack } from '../../support/stored-archives.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
@@ -169,7 +169,7 @@ describe.each([
       await expectDevice(name, client, url!, token);
     });
 
-    test.skipIf(NODE_24.missing)("the declared files of that node's client", async () => {
+    test("the declared files of that node's client", async () => {
       const [client, [url]] = await startOn(pathOf(name, 'node'));
       mkdirSync(pathOf(name, 'client/tmp'));
       const env = { ...DECLARED, QUORLITE_URL: url!, QUORLITE_TOKEN: SECRET_API };
@@ -181,7 +181,7 @@ describe.each([
       });
     });
 
-    test.skipIf(NODE_24.missing)('the declared files of an embedded node', async () => {
+    test('the declared files of an embedded node', async () => {
       expect(await runOnce(pathOf(name, 'driver'), DECLARED, APPLICATION)).toEqual(
         expectedOf(name).driver,
       );

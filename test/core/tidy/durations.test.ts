@@ -14,7 +14,7 @@ const BUDGETS: Record<Queue, number> = {
   core: 15,
   integration: 70,
   background: 45,
-  'own-node': 135,
+  'runtimes and compat': 135,
 };
 
 const EXCEPTIONS: Record<string, { seconds: number; reason: string }> = {
@@ -68,7 +68,8 @@ test('npm test takes at most 3 minutes', () => {
 });
 
 test('.ci/run takes at most 45 minutes', () => {
-  const seconds = secondsOf('core') / CORE_WORKERS + secondsOf('integration', 'own-node') / WORKERS;
+  const seconds =
+    secondsOf('core') / CORE_WORKERS + secondsOf('integration', 'runtimes and compat') / WORKERS;
   expect(CI_SETUP_SECONDS + seconds).toBeLessThanOrEqual(CI_SECONDS);
 });
 

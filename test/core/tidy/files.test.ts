@@ -53,13 +53,6 @@ describe('tests', () => {
     expect(paths.flatMap((path) => find(readSource(path), realTime))).toEqual([]);
   });
 
-  test('no test fills the column of Node.js 20 while it runs on another version', () => {
-    const paths = tests.filter((path) => ['integration', 'background'].includes(queueOf(path)));
-    expect(paths.filter((path) => /\bproves\([^)]*'Node 20'/.test(readSource(path).text))).toEqual(
-      [],
-    );
-  });
-
   test('files that may skip tests in a campaign do not look for optional tools', () => {
     const probe =
       /\b(NO_(GO|PYTHON|SQLITE|CHROMIUM|ADDON)|MISSING_\w+|HAS_\w+|canMount|works)\b|If\(.*missing/g;

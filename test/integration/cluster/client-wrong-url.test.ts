@@ -138,7 +138,7 @@ test('a wrong URL path fails with NOT_FOUND', async () => {
   });
 });
 
-test.for(['node 24', 'deno', 'bun'] as const)('%s', { timeout: 60_000 }, async (name, { skip }) => {
+test.for(['node', 'deno', 'bun'] as const)('%s', { timeout: 60_000 }, async (name, { skip }) => {
   const runtime = serverRuntime(name);
   skip(runtime.missing !== '', runtime.missing);
   ensureBuilt();

@@ -17,7 +17,7 @@ export async function buildSimulator(
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'silent',
     // The proxy imports `ws`, which requires built-in modules.
     banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url);" },

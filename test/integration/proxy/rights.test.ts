@@ -16,7 +16,7 @@ import {
   whoReads,
   wiresTo,
 } from '../../support/proxies.ts';
-import { quorliteOn, serverRuntime } from '../../support/runtimes.ts';
+import { NODE, quorliteOn } from '../../support/runtimes.ts';
 import {
   AUTO,
   FINGERPRINT,
@@ -95,7 +95,7 @@ test('callers keep their own rights through a proxy that has the API secret and 
 }, 90_000);
 
 test('the proxy terminates TLS, loads a renewed certificate, and verifies those of the nodes', async () => {
-  const { all, urls, nodes } = await secureNodes([serverRuntime('node')]);
+  const { all, urls, nodes } = await secureNodes([NODE]);
   await all[0]!.start({ args: [...nodes, ...AUTO] });
   const authority = new OwnAuthority('public');
   const { cert, key } = authority.issue('localhost');
@@ -130,7 +130,7 @@ test('the proxy terminates TLS, loads a renewed certificate, and verifies those 
 }, 90_000);
 
 test('nodes that require client certificates get one only for callers that presented theirs', async () => {
-  const { all, urls, nodes } = await secureNodes([serverRuntime('node')]);
+  const { all, urls, nodes } = await secureNodes([NODE]);
   const authority = new OwnAuthority('clients');
   const mutual = `ca=${authority.ca},clients=app`;
   const auto = `auto=true,secret=${SECRET}`;

@@ -5,7 +5,6 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { helloOf } from '../../../src/tools/proxy/stream/frames.ts';
-import { ciOrCampaign } from '../../support/campaign.ts';
 import { eventually, ProcessCluster } from '../../support/process-cluster.ts';
 import {
   clientOf,
@@ -16,7 +15,7 @@ import {
   wiresTo,
 } from '../../support/proxies.ts';
 import { NEWEST_RELEASE, releasedClient } from '../../support/released.ts';
-import { DISTINCT_RUNTIMES, quorliteOn, SERVER_RUNTIMES } from '../../support/runtimes.ts';
+import { quorliteOn, SERVER_RUNTIMES } from '../../support/runtimes.ts';
 
 let cluster: ProcessCluster;
 
@@ -43,7 +42,7 @@ function sendRaw(url: string, bytes: string): Promise<string> {
   return text(socket);
 }
 
-for (const runtime of ciOrCampaign(DISTINCT_RUNTIMES, SERVER_RUNTIMES)) {
+for (const runtime of SERVER_RUNTIMES) {
   test.skipIf(runtime.missing)(
     `the proxy forwards HTTP, WebSocket and events on ${runtime.name}`,
     async () => {

@@ -7,7 +7,7 @@ import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { deriveAuthority } from '../../../src/runtime/tls/authority.ts';
 import { eventually, MAIN, OWN_RUNTIME, SHORT_LIVED } from '../../support/process-cluster.ts';
 import { NEWEST_RELEASE, releasedCommand } from '../../support/released.ts';
-import { quorliteOn, serverRuntime } from '../../support/runtimes.ts';
+import { NODE, quorliteOn } from '../../support/runtimes.ts';
 import { SlowLink } from '../../support/slow-link.mjs';
 import {
   AUTO,
@@ -23,7 +23,6 @@ import {
 } from '../../support/tls.ts';
 
 const LONG = { timeout: 100_000 };
-const NODE = serverRuntime('node');
 const tls = { fingerprint: FINGERPRINT };
 
 test(

@@ -7,8 +7,7 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
 import { fetchOf } from '../../../src/tools/cli/connection.ts';
-import { ciOrCampaign } from '../../support/campaign.ts';
-import { SERVER_RUNTIMES, serverRuntime } from '../../support/runtimes.ts';
+import { serverRuntime } from '../../support/runtimes.ts';
 import {
   AUTO,
   addressOf,
@@ -100,7 +99,7 @@ test(
   LONG,
   async () => {
     await Promise.all(
-      ciOrCampaign(MIXED, SERVER_RUNTIMES).map(async (runtime) => {
+      MIXED.map(async (runtime) => {
         const { all, urls, nodes } = await secureNodes([runtime]);
         await all[0]!.start({ args: [...nodes, ...AUTO, '--limits', 'headersMs=2000'] });
         const tls = { fingerprint: FINGERPRINT };

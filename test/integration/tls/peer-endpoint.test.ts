@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { serverRuntime } from '../../support/runtimes.ts';
+import { NODE } from '../../support/runtimes.ts';
 import { OwnAuthority, secureNodes, tlsFlag } from '../../support/tls.ts';
 
 test('a Hrana WebSocket needs a client certificate, even for a database named raft', async () => {
-  const { all, urls, nodes } = await secureNodes([serverRuntime('node')]);
+  const { all, urls, nodes } = await secureNodes([NODE]);
   const authority = new OwnAuthority('ours');
   const tls = { ...authority.issue('db1'), ca: authority.ca, clients: 'app' };
   await all[0]!.start({ args: [...nodes, ...tlsFlag(tls)] });

@@ -10,7 +10,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
 import { freePorts } from '../../support/process-cluster.ts';
-import { WRANGLER_PATH } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 import { MISSING_MINIFLARE } from '../miniflare-kit.ts';
 
@@ -89,7 +88,7 @@ describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 
     const quorlite = `quorlite() { node ${join(ROOT, 'dist/node/quorlite.js')} "$@"; }`;
     const env = {
       ...process.env,
-      PATH: WRANGLER_PATH,
+      PATH: process.env['PATH'],
       HOME: folder,
       WRANGLER_SEND_METRICS: 'false',
       WRANGLER_HIDE_BANNER: 'true',

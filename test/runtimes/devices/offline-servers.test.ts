@@ -1,4 +1,4 @@
-/** Tests offline mode on the other server runtimes; `test/integration/devices/offline/node.test.ts` covers Node 20. */
+/** Tests offline mode on the other server runtimes; `test/integration/devices/offline/node.test.ts` covers Node.js. */
 
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { ensureBuilt } from '../../support/build.ts';
-import { ciOrCampaign } from '../../support/campaign.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
@@ -31,11 +30,7 @@ writeSync(1, JSON.stringify({ ids: await client.queryColumn('${IDS}'), pending, 
 process.kill(process.pid, 'SIGKILL');
 `;
 
-const COVERED = ciOrCampaign(['node', 'node 24'], ['node']);
-
-for (const { name, command, missing } of SERVER_RUNTIMES.filter(
-  ({ name }) => !COVERED.includes(name),
-)) {
+for (const { name, command, missing } of SERVER_RUNTIMES.filter(({ name }) => name !== 'node')) {
   test.skipIf(missing !== '')(
     `${name}: offline writes survive a crash, and are applied or rejected later ${missing}`,
     { timeout: 90_000 },

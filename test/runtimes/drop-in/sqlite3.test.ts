@@ -7,11 +7,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { ciOrCampaign } from '../../support/campaign.ts';
 import { launchChromium, NO_CHROMIUM, serveFiles } from '../../support/chromium.ts';
 import { MINIFLARE, useProject } from '../../support/orm-cluster.ts';
 import { freePorts } from '../../support/process-cluster.ts';
-import { DISTINCT_RUNTIMES, SERVER_RUNTIMES } from '../../support/runtimes.ts';
+import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 const USE = `import { createDriver } from 'quorlite/sqlite3';
@@ -37,7 +36,7 @@ const project = useProject(0);
 
 beforeAll(() => void project.write('use.js', USE));
 
-for (const { name, missing, command } of ciOrCampaign(DISTINCT_RUNTIMES, SERVER_RUNTIMES)) {
+for (const { name, missing, command } of SERVER_RUNTIMES) {
   test.skipIf(missing)(
     `${name} ${missing}`,
     async () => {

@@ -18,7 +18,6 @@ import {
   scratchDirectory,
 } from '../../../support/driver-process.ts';
 import {
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -33,7 +32,7 @@ const CREATE = 'CREATE TABLE t (value, padding); INSERT INTO t VALUES (1, 0)';
 /** Deno and Bun also have their own file calls. */
 const RUNTIMES = ciOrCampaign<ServerRuntime['name'][]>(
   ['deno', 'bun'],
-  ['node 24', 'deno', 'bun'],
+  ['node', 'deno', 'bun'],
 ).map(serverRuntime);
 
 /** Each would destroy `d/e/store`, whether or not this machine has the file. */
@@ -69,7 +68,7 @@ async function expectRefusals(app: DriverProcess, cwd: string): Promise<void> {
   expect(readdirSync(join(cwd, 'd'))).toEqual(['e', 'kept']);
 }
 
-describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
+describe('declared files', () => {
   test.for(RUNTIMES.filter(({ missing }) => !missing))(
     'are protected before their import, after it and on a new machine, on $name',
     async (runtime) => {
@@ -182,7 +181,7 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
   });
 });
 
-describe.skipIf(NODE_24.missing)(`without declared files ${NODE_24.missing}`, () => {
+describe('without declared files', () => {
   test('an open for writing prints the setting, and no call reaches a database', async () => {
     const cwd = machine();
     const before = readdirSync(cwd);
@@ -204,7 +203,7 @@ describe.skipIf(NODE_24.missing)(`without declared files ${NODE_24.missing}`, ()
   });
 });
 
-describe.skipIf(NODE_24.missing)(`replaceable files ${NODE_24.missing}`, () => {
+describe('replaceable files', () => {
   test('a failed read blocks changes until a test succeeds', async () => {
     const cwd = machine();
     const env = { QUORLITE_ENCRYPTION_KEY: 'ab'.repeat(32) };

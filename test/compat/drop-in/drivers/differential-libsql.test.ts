@@ -1,14 +1,13 @@
 /** The libsql driver in written programs: where it matches the original packages, and where it differs. */
 import { beforeAll, expect, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
-import { type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
+import { NODE, type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
 import { lines } from './differential/cases.ts';
 import { type LibsqlDriver, runPrograms } from './differential/harness.ts';
 import { libsqlPrograms, libsqlPrologue } from './differential/libsql-cases.ts';
 
 const timeout = 180_000;
-const runtime = serverRuntime('node 24');
-const it = test.skipIf(runtime.missing);
+const runtime = NODE;
 
 beforeAll(() => ensureBuilt());
 
@@ -26,7 +25,7 @@ async function expectResults(
     expect.soft(report!.results[setup.length + at], call).toContain(part);
 }
 
-it(`matches libsql and @libsql/client ${runtime.missing}`, { timeout }, async () => {
+test('matches libsql and @libsql/client', { timeout }, async () => {
   const drivers = [
     'libsql-local',
     'libsql-local-promise',
@@ -45,7 +44,7 @@ it(`matches libsql and @libsql/client ${runtime.missing}`, { timeout }, async ()
     expect(succeeded, name).toBeGreaterThan(programs[at]!.calls.length / 3);
 });
 
-it(`differs from libsql as documented ${runtime.missing}`, { timeout }, async () => {
+test('differs from libsql as documented', { timeout }, async () => {
   await expectResults(
     'libsql-local',
     lines`
@@ -67,7 +66,7 @@ it(`differs from libsql as documented ${runtime.missing}`, { timeout }, async ()
   );
 });
 
-it(`rebuilds the vector indexes of a libSQL file ${runtime.missing}`, { timeout }, async () => {
+test('rebuilds the vector indexes of a libSQL file', { timeout }, async () => {
   await expectResults(
     'libsql-local',
     lines`

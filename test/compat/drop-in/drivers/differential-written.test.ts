@@ -76,7 +76,7 @@ describe.for(DRIVERS)('%s', (driver: Driver) => {
   });
 });
 
-const RUNTIMES = (['node 24', 'node', 'deno', 'bun'] as const).map(serverRuntime);
+const RUNTIMES = (['node', 'deno', 'bun'] as const).map(serverRuntime);
 const missing = RUNTIMES.find((runtime) => runtime.missing)?.missing ?? '';
 
 test.skipIf(missing)(`every runtime gives the same results ${missing}`, { timeout }, async () => {

@@ -18,7 +18,6 @@ import { runHere } from '../../../support/cli.ts';
 import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   fileCommand,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -43,7 +42,7 @@ function leaks(directory: string): string[] {
   });
 }
 
-describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () => {
+describe('a driver with a key', () => {
   test('leaves an encrypted file, on which a call has its usual effect or fails', async () => {
     const { env: cluster } = await startCluster();
     const cwd = scratchDirectory();

@@ -9,7 +9,6 @@ import { replaceable, scratchDirectory } from '../../../support/driver-process.t
 import {
   describeFiles,
   fileCommand,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -24,32 +23,34 @@ type Call = string | readonly [string, string];
 
 /** Each starts with `d/a.db` = [1] and `d/b.db` = [2]. */
 const CALLS: { readonly [name: string]: Call } = {
-  unlink: `fs.unlinkSync(a); add(a, 3)`,
-  'unlink with a callback': `await new Promise((done) => fs.unlink(a, done))`,
-  'remove a directory': `await fs.promises.rm(d, { recursive: true }); fs.mkdirSync(d); add(a, 3)`,
+  unlink: 'fs.unlinkSync(a); add(a, 3)',
+  'unlink with a callback': 'await new Promise((done) => fs.unlink(a, done))',
+  'remove a directory': 'await fs.promises.rm(d, { recursive: true }); fs.mkdirSync(d); add(a, 3)',
   'remove entry by entry': `for (const name of fs.readdirSync(d)) fs.rmSync(d + '/' + name); fs.rmdirSync(d); fs.mkdirSync(d)`,
   'unlink while open': `const db = new DatabaseSync(a); db.exec('BEGIN'); insert(db, 3); fs.unlinkSync(a); add(a, 4)`,
-  rename: `fs.renameSync(a, c); add(c, 3)`,
-  'rename onto a database': `await fs.promises.rename(b, a)`,
+  rename: 'fs.renameSync(a, c); add(c, 3)',
+  'rename onto a database': 'await fs.promises.rename(b, a)',
   'rename there and back': `fs.renameSync(a, a + '.old'); fs.renameSync(b, a); fs.renameSync(a + '.old', b)`,
   'rename a directory': `fs.renameSync(d, d + 'x'); add(d + 'x/a.db', 3); fs.renameSync(d + 'x', d)`,
-  'copy while open': `const db = new DatabaseSync(a); insert(db, 3); fs.copyFileSync(a, c); db.close()`,
-  'copy onto a database': `await fs.promises.copyFile(b, a)`,
+  'copy while open':
+    'const db = new DatabaseSync(a); insert(db, 3); fs.copyFileSync(a, c); db.close()',
+  'copy onto a database': 'await fs.promises.copyFile(b, a)',
   'copy without replacing': `try { fs.copyFileSync(b, a, fs.constants.COPYFILE_EXCL) } catch { add(a, 'failed') }`,
   'restore a directory': `fs.cpSync(d, d + 'x', { recursive: true }); add(a, 3); add(b, 3);
     await fs.promises.cp(d + 'x', d, { recursive: true })`,
-  'read and write': `fs.writeFileSync(a, await fs.promises.readFile(b))`,
+  'read and write': 'fs.writeFileSync(a, await fs.promises.readFile(b))',
   'write through a handle': `const file = await fs.promises.open(a, 'w'); await file.writeFile(fs.readFileSync(b)); await file.close()`,
-  streams: `await pipeline(fs.createReadStream(b), fs.createWriteStream(a))`,
+  streams: 'await pipeline(fs.createReadStream(b), fs.createWriteStream(a))',
   'restore from a stream after a delete': `await pipeline(fs.createReadStream(a), fs.createWriteStream(d + '.saved'));
     add(a, 3); fs.rmSync(a); await pipeline(fs.createReadStream(d + '.saved'), fs.createWriteStream(a))`,
-  truncate: `fs.truncateSync(a); add(a, 3)`,
+  truncate: 'fs.truncateSync(a); add(a, 3)',
   'open without closing': `fs.openSync(a, 'w'); add(a, 3)`,
   touch: `fs.closeSync(fs.openSync(a, 'a')); fs.appendFileSync(b, '')`,
   'write during a copy': `const file = fs.openSync(a, 'r'); const { size } = fs.fstatSync(file); const db = new DatabaseSync(a);
     const bytes = Buffer.alloc(size); fs.readSync(file, bytes, 0, 4096); if (self.isMirrored) { insert(db, 3); fs.statSync(a); }
     fs.readSync(file, bytes, 4096, size - 4096); fs.closeSync(file); if (!self.isMirrored) insert(db, 3); db.close(); fs.writeFileSync(c, bytes)`,
-  'paths as bytes': `fs.copyFileSync(Buffer.from(b), Buffer.from(c)); fs.renameSync(Buffer.from(a), Buffer.from(b)); add(a, 3)`,
+  'paths as bytes':
+    'fs.copyFileSync(Buffer.from(b), Buffer.from(c)); fs.renameSync(Buffer.from(a), Buffer.from(b)); add(a, 3)',
   'remove nested directories': `fs.mkdirSync(d + '/e/f', { recursive: true }); add(d + '/e/f/a.db', 3);
     await new Promise((done, fail) => fs.rm(d, { recursive: true }, (error) => (error ? fail(error) : done()))); fs.mkdirSync(d)`,
   'read a descriptor after a commit': `const file = fs.openSync(a, 'r'); add(a, 3); fs.statSync(a);
@@ -62,7 +63,8 @@ const CALLS: { readonly [name: string]: Call } = {
     const pages = Array.from({ length: (await file.stat()).size / 4096 }, (_, page) => file.read(Buffer.alloc(4096), 0, 4096, page * 4096));
     fs.writeFileSync(c, Buffer.concat((await Promise.all(pages)).map(({ buffer }) => buffer))); add(a, 4);
     fs.writeFileSync(b, await fs.promises.readFile(file)); await file.close()`,
-  'stream from a handle': `const file = await fs.promises.open(a); add(a, 3); await pipeline(file.createReadStream(), fs.createWriteStream(c))`,
+  'stream from a handle':
+    'const file = await fs.promises.open(a); add(a, 3); await pipeline(file.createReadStream(), fs.createWriteStream(c))',
   'read a descriptor of a deleted file': `const file = fs.openSync(a, 'r'); add(a, 5); fs.rmSync(a); add(a, 3);
     fs.writeFileSync(c, fs.readFileSync(file)); fs.closeSync(file)`,
   'read a descriptor of a replaced file': `const file = fs.openSync(a, 'r'); add(a, 3); fs.renameSync(b, a);
@@ -74,7 +76,8 @@ const CALLS: { readonly [name: string]: Call } = {
   'close a handle during a read': `const file = await fs.promises.open(a); const [bytes] = await Promise.all([file.readFile(), file.close()]);
     fs.writeFileSync(c, bytes)`,
   'sync an overwrite': `const file = fs.openSync(a, 'w'); fs.fsyncSync(file); fs.writeSync(file, fs.readFileSync(b)); fs.fsyncSync(file); fs.closeSync(file)`,
-  'remove with invalid options': `try { fs.rmSync(d, { recursive: true, maxRetries: -1 }); fs.mkdirSync(d); add(a, 1); add(b, 2) } catch {}`,
+  'remove with invalid options':
+    'try { fs.rmSync(d, { recursive: true, maxRetries: -1 }); fs.mkdirSync(d); add(a, 1); add(b, 2) } catch {}',
   'keep permissions': `const mode = (path) => add(c, fs.statSync(path).mode & 0o777); fs.chmodSync(b, 0o600);
     fs.copyFileSync(b, a); mode(a); fs.writeFileSync(b, fs.readFileSync(a)); mode(b); fs.truncateSync(b); mode(b); add(b, 3); mode(b)`,
   backup: `const db = new DatabaseSync(b); await (await import('node:sqlite')).backup(db, a); db.close()`,
@@ -83,10 +86,12 @@ const CALLS: { readonly [name: string]: Call } = {
   'follow a link before a parent': `fs.mkdirSync(d + 'x/y', { recursive: true }); fs.symlinkSync(fs.realpathSync(d + 'x/y'), d + '.link');
     for (const start of [d + '.link', 'missing']) try { fs.unlinkSync(start + '/../' + a) } catch { add(b, 3) }`,
   'rename to a directory': `try { fs.renameSync(a, c + '/') } catch { add(b, 3) }`,
-  'remove twice': `await Promise.all([a, a].map((path) => fs.promises.rm(path, { force: true }).catch((error) => add(b, error.code))))`,
+  'remove twice':
+    'await Promise.all([a, a].map((path) => fs.promises.rm(path, { force: true }).catch((error) => add(b, error.code))))',
   'copy with times': `fs.writeFileSync(d + '.db', 'no database'); fs.utimesSync(d + '.db', 1000, 1000);
     fs.cpSync(d + '.db', d + '2.db', { preserveTimestamps: true }); add(b, fs.statSync(d + '2.db').mtimeMs)`,
-  'set the time': `fs.utimesSync(a, 1000, 1000); fs.statSync(a); fs.renameSync(a, c); add(b, fs.statSync(c).mtimeMs)`,
+  'set the time':
+    'fs.utimesSync(a, 1000, 1000); fs.statSync(a); fs.renameSync(a, c); add(b, fs.statSync(c).mtimeMs)',
   'a directory that is named like a sidecar': `const [own, other] = [d + '.own', d + '.own-quorlite']; fs.mkdirSync(other); fs.writeFileSync(other + '/a', '');
     fs.writeFileSync(own, ''); add(a, fs.readdirSync('.').filter((name) => name.startsWith(own)).length);
     fs.rmSync(own); fs.rmSync(own, { recursive: true, force: true }); add(a, fs.readdirSync(other).length)`,
@@ -99,19 +104,19 @@ const CALLS: { readonly [name: string]: Call } = {
     for (const dir of [one, two, three]) dir.closeSync();
     add(a, names.sort().join())`,
   'own listing': [
-    `add(a, [...fs.readdirSync(d), ...fs.readdirSync(d)].sort().join())`,
+    'add(a, [...fs.readdirSync(d), ...fs.readdirSync(d)].sort().join())',
     `const names = []; const list = () => fs.readdirSync(d, { withFileTypes: true });
     for (const { name } of globalThis.Deno?.readDirSync(d) ?? list()) names.push(name);
     for await (const { name } of globalThis.Deno?.readDir(d) ?? list()) names.push(name);
     add(a, names.sort().join())`,
   ],
   'own delete': [
-    `fs.rmSync(a)`,
-    `await (globalThis.Bun?.file(a).delete() ?? globalThis.Deno?.remove(a) ?? fs.rmSync(a))`,
+    'fs.rmSync(a)',
+    'await (globalThis.Bun?.file(a).delete() ?? globalThis.Deno?.remove(a) ?? fs.rmSync(a))',
   ],
   'own copy': [
-    `fs.copyFileSync(b, a)`,
-    `await (globalThis.Bun?.write(a, Bun.file(b)) ?? globalThis.Deno?.copyFile(b, a) ?? fs.copyFileSync(b, a))`,
+    'fs.copyFileSync(b, a)',
+    'await (globalThis.Bun?.write(a, Bun.file(b)) ?? globalThis.Deno?.copyFile(b, a) ?? fs.copyFileSync(b, a))',
   ],
 };
 
@@ -245,7 +250,7 @@ describeFiles('calls on database files', () => {
       `fs.copyFileSync('b.db', 'tenants/north/a.db')`,
     ])
       expect(await one!.failure(call)).toMatchObject({ code: 'EBUSY' });
-    await two!.run(`insert(self.db, 3); self.db.close()`);
+    await two!.run('insert(self.db, 3); self.db.close()');
     const size = await one!.run(`const { size } = fs.statSync('tenants/north/a.db');
       fs.rmSync('tenants/north/a.db'); return size`);
     expect(size).toBe(4 * 4096);
@@ -424,8 +429,8 @@ describeFiles('calls on database files', () => {
       expect(await one.failure(call), call).toMatchObject({ code: 'EIO' });
   });
 
-  // Node.js 20 has no `glob`, and Bun also has its own.
-  const withGlob = ciOrCampaign(['bun'], ['node 24', 'deno', 'bun']);
+  // Bun also has its own `glob`.
+  const withGlob = ciOrCampaign(['bun'], ['node', 'deno', 'bun']);
   test.for(SERVER_RUNTIMES.filter(({ name, missing }) => !missing && withGlob.includes(name)))(
     'find the databases of another instance by a pattern, on $name',
     async (runtime) => {
@@ -458,7 +463,7 @@ describeFiles('calls on database files', () => {
     await node.shutdown();
     expect(await app.failure(`fs.rmSync('d', { recursive: true })`)).toMatchObject({ code: 'EIO' });
     expect(withSqlite(join(cwd, 'd/a.db'))).toEqual([1]);
-    const cleanup = `fs.rmSync(process.cwd(), { recursive: true, force: true })`;
+    const cleanup = 'fs.rmSync(process.cwd(), { recursive: true, force: true })';
     expect(await app.failure(cleanup)).toMatchObject({ code: 'EIO' });
     expect(withSqlite(join(cwd, 'd/a.db'))).toEqual([1]);
     await eventually(() => app.stderr.includes('the database was not changed'));
@@ -488,19 +493,16 @@ describeFiles('calls on database files', () => {
   });
 });
 
-test.skipIf(NODE_24.missing)(
-  'an export keeps its vector indexes as a new file, and cannot overwrite a database',
-  async () => {
-    const { node, env } = await startCluster();
-    const cwd = scratchDirectory();
-    await node.client.batch(`CREATE TABLE t (e F32_BLOB(2)); INSERT INTO t VALUES (vector('[1,2]'));
+test('an export keeps its vector indexes as a new file, and cannot overwrite a database', async () => {
+  const { node, env } = await startCluster();
+  const cwd = scratchDirectory();
+  await node.client.batch(`CREATE TABLE t (e F32_BLOB(2)); INSERT INTO t VALUES (vector('[1,2]'));
     CREATE INDEX near ON t (libsql_vector_idx(e))`);
-    await writeFile(join(cwd, 'export'), node.client.export());
-    const code = `const copy = () => fs.writeFileSync('a.db', fs.readFileSync('export'));
+  await writeFile(join(cwd, 'export'), node.client.export());
+  const code = `const copy = () => fs.writeFileSync('a.db', fs.readFileSync('export'));
     copy(); new DatabaseSync('a.db').close();
     try { copy() } catch (error) { return error.message }`;
-    expect(await runOnce(cwd, env, code)).toContain('an export with vector indexes');
-    const search = "SELECT id FROM vector_top_k('near', '[1,2]', 1)";
-    expect(await node.client.database('a.db').queryValue(search)).toBe(1);
-  },
-);
+  expect(await runOnce(cwd, env, code)).toContain('an export with vector indexes');
+  const search = "SELECT id FROM vector_top_k('near', '[1,2]', 1)";
+  expect(await node.client.database('a.db').queryValue(search)).toBe(1);
+});

@@ -9,7 +9,6 @@ import {
   describeFiles,
   fileCommand,
   fileOutput,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -133,7 +132,7 @@ describeFiles('quorlite file', () => {
     // Without its record, the copy is not taken for a restored backup.
     const script = `cp -a t saved && rm saved/*/record.json && mount -t tmpfs -o size=128k none t &&
       cp -a saved/. t && ! "$@" && "$@" --offline`;
-    const release = [NODE_24.command[0]!, MAIN, 'file', 'release', 't/a.db'];
+    const release = [process.execPath, MAIN, 'file', 'release', 't/a.db'];
     const { stderr } = await promisify(execFile)(
       'unshare',
       ['-Urm', 'sh', '-c', script, 'sh', ...release],

@@ -13,7 +13,6 @@ import {
 import { NO_SQLITE } from '../../../support/exports.ts';
 import {
   describeFiles,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -39,7 +38,7 @@ function python(sql: string, then: string = ''): string[] {
 
 function edit(cwd: string, env: Variables, command: string[]) {
   const args = [MAIN, 'file', 'edit', 'a.db', '--', ...command];
-  const child = spawn(NODE_24.command[0]!, args, {
+  const child = spawn(process.execPath, args, {
     cwd,
     env: { ...process.env, DATABASE_URL: '', ...withDeclarations(env) },
   });
@@ -110,7 +109,7 @@ describeFiles('quorlite file edit', () => {
     const first = await pausedEdit(cwd, env, `${WAL}; ${INSERT}`);
     const read = `self.db = new DatabaseSync('a.db'); return [fs.statSync('a.db').isFile(), valuesOf(self.db)]`;
     expect(await app.run(read)).toEqual([true, [1]]);
-    const writing = app.run(`insert(self.db, 2); return valuesOf(self.db)`);
+    const writing = app.run('insert(self.db, 2); return valuesOf(self.db)');
     expect(await first.finish()).toMatch(/^0: /);
     expect(await writing).toEqual([1, 'edited', 2]);
 
@@ -147,7 +146,7 @@ describeFiles('quorlite file edit', () => {
     const NODE_OPTIONS = `--import ${join(ROOT, 'dist/node/register.js')}`;
     const env = { ...(await startCluster()).env, ...DECLARED, NODE_OPTIONS };
     const code = `new (require('better-sqlite3'))(process.env.QUORLITE_EDIT_FILE).exec("${CREATE}")`;
-    expect(await edit(cwd, env, [NODE_24.command[0]!, '-e', code]).ended).toMatch(/^0: /);
+    expect(await edit(cwd, env, [process.execPath, '-e', code]).ended).toMatch(/^0: /);
     expect(withSqlite(join(cwd, 'a.db'))).toEqual(['old']);
   });
 

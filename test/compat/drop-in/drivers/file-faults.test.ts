@@ -1,4 +1,5 @@
 /** Database files while the disk or the cluster fails, and in large numbers. */
+
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { mirroredMark } from '../../../../src/features/import-export/import/sqlite/file-marks.ts';
@@ -6,12 +7,12 @@ import { ciOrCampaign } from '../../../support/campaign.ts';
 import { scratchDirectory } from '../../../support/driver-process.ts';
 import {
   describeFiles,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
 } from '../../../support/file-application.ts';
 import { eventually, ProcessCluster } from '../../../support/process-cluster.ts';
+import { NODE } from '../../../support/runtimes.ts';
 import { canMount, mountSmallDisk } from '../../../support/small-disk.ts';
 
 describeFiles('database files', () => {
@@ -22,8 +23,8 @@ describeFiles('database files', () => {
       const cwd = scratchDirectory();
       const disk = await mountSmallDisk(join(cwd, 'd'), 1);
       onTestFinished(() => disk.close());
-      const command = [...disk.through, `--wdns=${cwd}`, ...NODE_24.command];
-      let app = startApplication(cwd, env, { ...NODE_24, command });
+      const command = [...disk.through, `--wdns=${cwd}`, process.execPath];
+      let app = startApplication(cwd, env, { ...NODE, command });
       const copy = `fs.copyFileSync('d/a.db', 'copy'); return fs.statSync('copy').size`;
       await app.run(`add('d/a.db', 1); add('d/a.db', 'x'.repeat(2e6))`);
       expect(await app.failure(copy)).toMatchObject({ code: expect.stringMatching(/EIO|ENOSPC/) });
@@ -35,7 +36,7 @@ describeFiles('database files', () => {
       // The descriptors that the driver keeps open would prevent the remount.
       await app.end();
       disk.setReadOnly(true);
-      app = startApplication(cwd, env, { ...NODE_24, command });
+      app = startApplication(cwd, env, { ...NODE, command });
       await node.client.database('d@a.db').execute('DELETE FROM t WHERE value <> 1');
       for (const call of [copy, `fs.rmSync('d/a.db')`, `fs.renameSync('d/a.db', 'd/b.db')`])
         expect(await app.failure(call), call).toMatchObject({ code: 'EROFS' });

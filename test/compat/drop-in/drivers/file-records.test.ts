@@ -39,7 +39,7 @@ const DECLARED = { QUORLITE_REPLICATED_FILES: '*.db' };
 const UNNAMED = { QUORLITE_APPLICATION: undefined };
 const KEY = { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) };
 /** Deno also has its own calls for listings. */
-const RUNTIMES = ciOrCampaign<ServerRuntime['name'][]>(['deno'], ['node 24', 'deno', 'bun']).map(
+const RUNTIMES = ciOrCampaign<ServerRuntime['name'][]>(['deno'], ['node', 'deno', 'bun']).map(
   serverRuntime,
 );
 const JOURNAL_MODE = `(path) => withFile(path, (db) => db.prepare('PRAGMA journal_mode').get().journal_mode)`;

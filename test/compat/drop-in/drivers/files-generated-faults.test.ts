@@ -5,6 +5,7 @@
  *
  * The seed fixes the calls and the faults, and processes are killed only between calls. Time decides which calls time out.
  */
+
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -21,13 +22,13 @@ import {
   type Variables,
 } from '../../../support/driver-process.ts';
 import {
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
   withSqlite,
 } from '../../../support/file-application.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
+import { NODE } from '../../../support/runtimes.ts';
 import { canMount, mountSmallDisk, type SmallDisk } from '../../../support/small-disk.ts';
 import { withHistory } from './history.ts';
 
@@ -160,8 +161,8 @@ class Sequence {
     const { directory, disk } = this.#setup;
     this.history.push(`starts with ${JSON.stringify(env)}`);
     const cwd = join(directory, 'disk', `${this.#machine}`);
-    const command = [...disk.through, `--wdns=${cwd}`, ...NODE_24.command];
-    this.#app = startApplication(directory, env, { ...NODE_24, command });
+    const command = [...disk.through, `--wdns=${cwd}`, process.execPath];
+    this.#app = startApplication(directory, env, { ...NODE, command });
   }
 
   async kill(): Promise<void> {
@@ -340,16 +341,12 @@ async function runSequence(seed: number, isProtected: boolean, history: string[]
   );
 }
 
-describe.skipIf(NODE_24.missing || !canMount())(
-  `under faults ${NODE_24.missing}`,
-  { timeout: 300_000 },
-  () => {
-    test.for(seeds(1))('no file call loses a row of a protected file: seed %i', (seed) =>
-      withHistory((history) => runSequence(seed, true, history)),
-    );
-    test.for(seeds(1))(
-      'only a deliberate change takes rows from a replaceable file: seed %i',
-      (seed) => withHistory((history) => runSequence(seed, false, history)),
-    );
-  },
-);
+describe.skipIf(!canMount())('under faults', { timeout: 300_000 }, () => {
+  test.for(seeds(1))('no file call loses a row of a protected file: seed %i', (seed) =>
+    withHistory((history) => runSequence(seed, true, history)),
+  );
+  test.for(seeds(1))(
+    'only a deliberate change takes rows from a replaceable file: seed %i',
+    (seed) => withHistory((history) => runSequence(seed, false, history)),
+  );
+});

@@ -15,7 +15,6 @@ import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign, seeds } from '../../../support/campaign.ts';
 import { type DriverProcess, scratchDirectory } from '../../../support/driver-process.ts';
 import {
-  NODE_24,
   startApplication,
   startCluster,
   startOriginal,
@@ -44,7 +43,7 @@ interface Step {
 const DIRECTORY = `fs.mkdirSync('d', { recursive: true });`;
 const STATE = `return Object.fromEntries(${JSON.stringify(FILES)}.map((file) => [file, fs.existsSync(file) ? withFile(file, valuesOf) : null]))`;
 /** A connection that stays open, until a step changes its file. With SQLite, it would continue on the unlinked one. */
-const CLOSE = `for (const db of Object.values(self.open ?? {})) db.close(); self.open = {};`;
+const CLOSE = 'for (const db of Object.values(self.open ?? {})) db.close(); self.open = {};';
 
 /** A new copy is a local file until the program opens it for writing, so the steps that make one open it. */
 function randomStep(random: Random, value: number): Step {
@@ -179,11 +178,8 @@ async function runSequence(seed: number, count: 1 | 2, history: string[]): Promi
   }
 }
 
-describe.skipIf(NODE_24.missing).for([1, 2] as const)(
-  `%i instances ${NODE_24.missing}`,
-  (count) => {
-    test.for(seeds(1))('match one program on SQLite: seed %i', { timeout: 300_000 }, (seed) =>
-      withHistory((history) => runSequence(seed, count, history)),
-    );
-  },
-);
+describe.for([1, 2] as const)('%i instances', (count) => {
+  test.for(seeds(1))('match one program on SQLite: seed %i', { timeout: 300_000 }, (seed) =>
+    withHistory((history) => runSequence(seed, count, history)),
+  );
+});

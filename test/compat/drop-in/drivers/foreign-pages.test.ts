@@ -5,17 +5,17 @@ import { loadSqliteEngine } from '../../../../wasm/load/node.ts';
 import { loadSqljsEngine } from '../../../../wasm/load/sqljs-node.ts';
 import { checkpointOf, Replicas, withFile } from '../../../support/damaged-pages.ts';
 import { execute, failure, raiseLevel, rowsOf } from '../../../support/entries.ts';
-import { serverRuntime } from '../../../support/runtimes.ts';
+import { NODE } from '../../../support/runtimes.ts';
 import { open } from '../../../support/trio.ts';
 
-const { missing, command } = serverRuntime('node 24');
+const { command } = NODE;
 const OK = { ok: true };
 const OTHER = execute('INSERT INTO other VALUES (1)');
 const PROGRAM = `const db = new (require('better-sqlite3'))(':memory:');
   db.exec(require('node:fs').readFileSync(0, 'utf8') + '; CREATE TABLE other (a)');
   if (db.pragma('integrity_check', { simple: true }) === 'ok') process.stdout.write(db.serialize())`;
 
-describe.skipIf(missing).each([
+describe.each([
   ['sqlite', loadSqliteEngine],
   ['sqljs', loadSqljsEngine],
 ])('on %s', (_, load) => {

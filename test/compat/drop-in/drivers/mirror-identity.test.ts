@@ -15,12 +15,11 @@ import { pathToFileURL } from 'node:url';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { REPLACEABLE, scratchDirectory } from '../../../support/driver-process.ts';
-import { serverRuntime } from '../../../support/runtimes.ts';
+import { NODE } from '../../../support/runtimes.ts';
 import { ROOT } from '../../../support/source.ts';
 
 ensureBuilt();
 
-const NODE = serverRuntime('node 24');
 const PRELOAD = ['--import', pathToFileURL(join(ROOT, 'dist/node/register.js')).href];
 const OPEN = "const db = new (require('node:sqlite').DatabaseSync)('app.db');";
 const FILL = 'CREATE TABLE t AS SELECT randomblob(50000) AS a';
@@ -44,7 +43,7 @@ function originalIn(cwd: string): string {
   return join(directory, readdirSync(directory).find((name) => /^original-.*\.db$/.test(name))!);
 }
 
-describe.skipIf(NODE.missing || process.platform !== 'linux')('inode', { timeout: 60_000 }, () => {
+describe.skipIf(process.platform !== 'linux')('inode', { timeout: 60_000 }, () => {
   test.for(['DELETE', 'WAL'])('an import in %s mode keeps it', (mode) => {
     const cwd = scratchDirectory();
     const path = join(cwd, 'app.db');

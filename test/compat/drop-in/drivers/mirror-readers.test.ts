@@ -12,19 +12,14 @@ import { createMemoryPageStore } from '../../../../wasm/page-store/memory.ts';
 import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
 import { ensureBuilt } from '../../../support/build.ts';
 import { scratchDirectory } from '../../../support/driver-process.ts';
-import {
-  NODE_24,
-  startApplication,
-  startOriginal,
-  withSqlite,
-} from '../../../support/file-application.ts';
-import { SERVER_RUNTIMES } from '../../../support/runtimes.ts';
+import { startApplication, startOriginal, withSqlite } from '../../../support/file-application.ts';
+import { NODE, SERVER_RUNTIMES } from '../../../support/runtimes.ts';
 import { ROOT } from '../../../support/source.ts';
 
 ensureBuilt();
 vi.setConfig({ testTimeout: 120_000 });
 
-const isSkipped = Boolean(NODE_24.missing) || process.platform !== 'linux';
+const isSkipped = process.platform !== 'linux';
 const hasPerl = spawnSync('perl', ['-e0']).status === 0;
 const hasShell = spawnSync('sqlite3', ['-version']).status === 0;
 const canUnshare = spawnSync('unshare', ['-Urm', 'true']).status === 0;
@@ -72,7 +67,7 @@ function tableWith(value: number): string {
   return `CREATE TABLE t AS SELECT ${value} AS value`;
 }
 
-describe.skipIf(isSkipped)(`another reader of a mirror ${NODE_24.missing}`, () => {
+describe.skipIf(isSkipped)('another reader of a mirror', () => {
   test.runIf(hasPerl)('cannot begin while an update waits for a running read', async () => {
     const { cwd, path, write, reader } = mirrorWithoutCluster();
     await write(tableWith(2));
@@ -151,8 +146,8 @@ describe.skipIf(isSkipped)(`another reader of a mirror ${NODE_24.missing}`, () =
   test.runIf(canUnshare)('makes a checkpoint busy if the file cannot be replaced', async () => {
     const cwd = scratchDirectory();
     const mount = ': > a.db && mount --bind a.db a.db && exec "$@"';
-    const command = ['unshare', '-Urm', 'sh', '-c', mount, 'sh', ...NODE_24.command];
-    const [app, reader] = [startApplication(cwd, {}, { ...NODE_24, command }), startOriginal(cwd)];
+    const command = ['unshare', '-Urm', 'sh', '-c', mount, 'sh', process.execPath];
+    const [app, reader] = [startApplication(cwd, {}, { ...NODE, command }), startOriginal(cwd)];
     await app.run(`${OPEN} insert(self.db, 1); ${CHECKPOINT}`);
     await reader.run(OPEN + BEGIN);
     const size = await app.run(`insert(self.db, 2); return fs.statSync('a.db').size`);
@@ -196,11 +191,11 @@ const READS = [
   `return Buffer.concat(await fs.createReadStream('a.db', { highWaterMark: 7, end: 120 }).toArray())`,
   `return Buffer.from(fs.readFileSync('a.db', 'base64'), 'base64')`,
   `return Buffer.from(fs.readFileSync(file, { encoding: 'hex' }), 'hex')`,
-  `fs.readSync(file, bytes, 0, 10); return Buffer.concat([bytes.subarray(0, 10), fs.readFileSync(file)])`,
-  `for (const at of [0, 80]) fs.readSync(file, bytes, { offset: at, length: 80, position: at }); return bytes`,
-  `fs.readSync(file, bytes, 5, 100, 0); return bytes.subarray(5)`,
-  `fs.readvSync(file, [bytes.subarray(0, 10), bytes.subarray(10)]); return bytes`,
-  `return new Promise((done) => fs.read(file, (error, count, buffer) => done(buffer)))`,
+  'fs.readSync(file, bytes, 0, 10); return Buffer.concat([bytes.subarray(0, 10), fs.readFileSync(file)])',
+  'for (const at of [0, 80]) fs.readSync(file, bytes, { offset: at, length: 80, position: at }); return bytes',
+  'fs.readSync(file, bytes, 5, 100, 0); return bytes.subarray(5)',
+  'fs.readvSync(file, [bytes.subarray(0, 10), bytes.subarray(10)]); return bytes',
+  'return new Promise((done) => fs.read(file, (error, count, buffer) => done(buffer)))',
   `const handle = await fs.promises.open('a.db'); await handle.read({ buffer: bytes }); await handle.close(); return bytes`,
 ];
 

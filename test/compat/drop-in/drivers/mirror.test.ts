@@ -1,4 +1,5 @@
 /** The file at the application's path, as other programs and the operator see it. */
+
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -25,7 +26,6 @@ import { replaceable, scratchDirectory } from '../../../support/driver-process.t
 import {
   fileCommand,
   fileOutput,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -33,6 +33,7 @@ import {
   withSqlite,
 } from '../../../support/file-application.ts';
 import { eventually, freePorts } from '../../../support/process-cluster.ts';
+import { NODE } from '../../../support/runtimes.ts';
 import { ROOT } from '../../../support/source.ts';
 
 ensureBuilt();
@@ -46,7 +47,7 @@ const CONTAINER = ['unshare', '-Urpf', '--mount-proc', '--kill-child'];
 const canUnshare = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'perl', '-e0']).status === 0;
 const BOTH_COMMANDS = /file fetch .*file import /;
 
-describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
+describe('the mirror', () => {
   test('is current and read-only for other programs, and can be released without the cluster', async () => {
     const cwd = scratchDirectory();
     const path = join(cwd, 'a.db');
@@ -402,8 +403,8 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     async (how) => {
       const cwd = scratchDirectory();
       const search = how === 'with' ? [] : ['env', 'PATH=/nonexistent'];
-      const command = [...CONTAINER, ...search, ...NODE_24.command];
-      const app = startApplication(cwd, {}, { ...NODE_24, command });
+      const command = [...CONTAINER, ...search, process.execPath];
+      const app = startApplication(cwd, {}, { ...NODE, command });
       await app.run(`self.db = new DatabaseSync('a.db');
         for (let i = 0; i < 20; i++) insert(self.db, 0); self.db.exec('PRAGMA wal_checkpoint')`);
       const { ino } = statSync(join(cwd, 'a.db'));
@@ -416,7 +417,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
         self.rows = self.db.prepare('SELECT value FROM t').iterate(); self.rows.next()`);
       const update = `self.db.exec('UPDATE t SET value = 1; PRAGMA wal_checkpoint')`;
       await app.run(update);
-      const rest = await reader.run(`return [...self.rows].map(({ value }) => value)`);
+      const rest = await reader.run('return [...self.rows].map(({ value }) => value)');
       expect(rest).toEqual(Array(19).fill(0));
 
       expect((await reader.failure('valuesOf(self.db)')).message).toBe('file is not a database');
@@ -448,7 +449,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
           }
           Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
         }`;
-      const reader = spawn(NODE_24.command[0]!, ['--no-warnings', '-e', code], {
+      const reader = spawn(process.execPath, ['--no-warnings', '-e', code], {
         cwd,
         stdio: 'inherit',
       });

@@ -23,7 +23,6 @@ import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
 import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -45,7 +44,7 @@ function keptFiles(path: string): string[] {
   return names.map((name) => join(`${path}-quorlite`, name));
 }
 
-describe.skipIf(NODE_24.missing)(`a read-only open ${NODE_24.missing}`, () => {
+describe('a read-only open', () => {
   test("follows another program's commits, and leaves its file alone", async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();
@@ -114,7 +113,7 @@ describe.skipIf(NODE_24.missing)(`a read-only open ${NODE_24.missing}`, () => {
   });
 });
 
-describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
+describe('an open', () => {
   test('fails for a path that is not declared, and for the loser of two imports', async () => {
     const { env: cluster, node } = await startCluster();
     const env = { ...cluster, QUORLITE_REPLICATED_FILES: 'a.db' };
@@ -311,12 +310,13 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
     );
     await runOnce(cwd, {}, `add('a.db', 1); fs.copyFileSync('a.db', 'copy')`);
     await run('copy', rename('"my order"', 'NOCASE'));
-    const count = `INSERT INTO t SELECT count(*), 0 FROM words JOIN keyed ON keyed.word = upper(words.word)`;
+    const count =
+      'INSERT INTO t SELECT count(*), 0 FROM words JOIN keyed ON keyed.word = upper(words.word)';
     expect(withSqlite(join(cwd, 'copy'), count)).toEqual([1, 2000]);
   });
 });
 
-describe.skipIf(NODE_24.missing)(`first-start code ${NODE_24.missing}`, () => {
+describe('first-start code', () => {
   test('runs for an empty database and after a killed import, but waits for a running one', async () => {
     const { env, node } = await startCluster();
     const { client } = node;

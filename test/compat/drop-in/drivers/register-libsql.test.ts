@@ -8,11 +8,10 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { startNode } from '../../../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../../../src/runtime/servers/running-node.ts';
 import { ensureBuilt } from '../../../support/build.ts';
-import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
+import { NODE, SERVER_RUNTIMES, type ServerRuntime } from '../../../support/runtimes.ts';
 import { installPackage } from './install-package.ts';
 
 const timeout = 120_000;
-const NODE = serverRuntime('node');
 /** The two packages and their dependencies. */
 const ORIGINALS = [
   'libsql',

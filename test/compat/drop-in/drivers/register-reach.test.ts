@@ -19,12 +19,11 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { replaceable } from '../../../support/driver-process.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
-import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
+import { NODE, SERVER_RUNTIMES, type ServerRuntime } from '../../../support/runtimes.ts';
 import { ROOT } from '../../../support/source.ts';
 import { installPackage } from './install-package.ts';
 
 const timeout = 120_000;
-const NODE = serverRuntime('node');
 const REGISTER = './node_modules/quorlite/dist/node/register.js';
 const ORIGINAL = 'module.exports = class { static isOriginal = true; };';
 const REFUSAL = /app\.db is declared, but Quorlite does not replace/;
@@ -257,7 +256,7 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     'as the first import, replaces a package and keeps node:sqlite from declared files',
     options,
     async () => {
-      const hasBuiltin = runtime.name === 'node 24';
+      const hasBuiltin = runtime.name === 'node';
       const directory = project({
         'main.mjs': `import 'quorlite/register';
         import Database from 'better-sqlite3';
@@ -353,10 +352,7 @@ test('a native driver under an unknown name, or in another program, cannot open 
       require('node:child_process').execFileSync(process.execPath, ['../tool.cjs'], { stdio: 'inherit' });`,
   });
   cpSync(original, join(directory, '../node_modules/alias'), { recursive: true });
-  const { lines, stderr } = await run(serverRuntime('node 24'), directory, [
-    ...preload(NODE),
-    'main.cjs',
-  ]);
+  const { lines, stderr } = await run(NODE, directory, [...preload(NODE), 'main.cjs']);
   const outcomes = [expect.stringMatching(REFUSAL), 'true', 'true'];
   expect(lines).toEqual([...outcomes, ...outcomes]);
   expect(stderr).toContain('quorlite: alias is not replaced');

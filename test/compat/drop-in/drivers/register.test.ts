@@ -9,14 +9,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { startNode } from '../../../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../../../src/runtime/servers/running-node.ts';
 import { ensureBuilt } from '../../../support/build.ts';
-import { ciOrCampaign } from '../../../support/campaign.ts';
 import { REPLACEABLE } from '../../../support/driver-process.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
-import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
+import { NODE, SERVER_RUNTIMES, type ServerRuntime } from '../../../support/runtimes.ts';
 import { installPackage } from './install-package.ts';
 
 const timeout = 120_000;
-const PRELOAD = { node: '--import', 'node 24': '--import', bun: '--preload', deno: '--preload' };
+const PRELOAD = { node: '--import', bun: '--preload', deno: '--preload' };
 
 /** Prints the ways of loading a driver that do not give Quorlite's. */
 const LOADS = `
@@ -132,8 +131,6 @@ async function run(
 
 describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
   const options = { timeout, skip: runtime.missing !== '' };
-  // Only the hooks for modules differ between the versions of Node.js.
-  const isRepetition = ciOrCampaign(runtime.name === 'node 24', false);
 
   test('replaces every driver, and starts nothing', options, async () => {
     const directory = project(runtime, LOADS);
@@ -142,17 +139,16 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     expect(readdirSync(directory)).toEqual(before);
   });
 
-  if (!isRepetition)
-    test('a file exists on a second machine if the cluster has its database', options, async () => {
-      const env = {
-        QUORLITE_URL: node.url,
-        QUORLITE_DATABASE_PREFIX: runtime.name.replace(' ', ''),
-      };
-      expect(await run(runtime, project(runtime, COUNTS), env)).toEqual([1, [false], [false]]);
-      expect(await run(runtime, project(runtime, COUNTS), env)).toEqual([2, [true], [false]]);
-    });
+  test('a file exists on a second machine if the cluster has its database', options, async () => {
+    const env = {
+      QUORLITE_URL: node.url,
+      QUORLITE_DATABASE_PREFIX: runtime.name,
+    };
+    expect(await run(runtime, project(runtime, COUNTS), env)).toEqual([1, [false], [false]]);
+    expect(await run(runtime, project(runtime, COUNTS), env)).toEqual([2, [true], [false]]);
+  });
 
-  if (!runtime.name.startsWith('node')) return;
+  if (runtime.name !== 'node') return;
 
   test('also loads with --require and NODE_OPTIONS', options, async () => {
     const directory = project(runtime, LOADS);
@@ -160,8 +156,6 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     const env = { NODE_OPTIONS: '--import quorlite/register' };
     expect(await run(runtime, directory, env, [])).toEqual([]);
   });
-
-  if (isRepetition) return;
 
   test('the first start stores the code cache, and the next one keeps it', options, async () => {
     const directory = project(runtime, COUNTS);
@@ -196,7 +190,7 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
 test('a member joins its cluster when the driver loads, before any database is open', {
   timeout,
 }, async () => {
-  const runtime = serverRuntime('node');
+  const runtime = NODE;
   const url = `http://127.0.0.1:${(await freePorts(1))[0]}`;
   const main = `import 'better-sqlite3';
     while (!(await fetch('${url}/readyz').then(({ ok }) => ok, () => false)))
@@ -208,7 +202,7 @@ test('a member joins its cluster when the driver loads, before any database is o
 test('without a cluster, a check of a database file fails, and other checks work', {
   timeout,
 }, async () => {
-  const runtime = serverRuntime('node');
+  const runtime = NODE;
   const main = `import { existsSync } from 'node:fs';
     const check = (path) => { try { return existsSync(path); } catch (error) { return error.codeName; } };
     console.log(JSON.stringify(['app.db', 'app.txt', 'main.mjs'].map(check)));`;

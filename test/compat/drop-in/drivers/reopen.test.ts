@@ -16,7 +16,6 @@ import { ensureBuilt } from '../../../support/build.ts';
 import { scratchDirectory, type Variables } from '../../../support/driver-process.ts';
 import {
   fileCommand,
-  NODE_24,
   runOnce,
   startApplication,
   startCluster,
@@ -58,7 +57,7 @@ function onAnotherFileSystem(): Variables {
   return { TMPDIR };
 }
 
-describe.skipIf(NODE_24.missing)(`a saved replica ${NODE_24.missing}`, () => {
+describe('a saved replica', () => {
   test('is reused after a crash and an eviction, and ends with the release', async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();
@@ -140,7 +139,7 @@ describe.skipIf(NODE_24.missing)(`a saved replica ${NODE_24.missing}`, () => {
   });
 });
 
-test.skipIf(NODE_24.missing)('a connection for each request sees every change', async () => {
+test('a connection for each request sees every change', async () => {
   const { env, node } = await startCluster();
   const cwd = scratchDirectory();
   const app = startApplication(cwd, env);

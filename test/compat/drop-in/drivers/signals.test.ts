@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { scratchDirectory } from '../../../support/driver-process.ts';
-import { NODE_24, startApplication, withSqlite } from '../../../support/file-application.ts';
+import { startApplication, withSqlite } from '../../../support/file-application.ts';
 import { SERVER_RUNTIMES } from '../../../support/runtimes.ts';
 
 ensureBuilt();
@@ -13,9 +13,10 @@ const DECLARED = { QUORLITE_REPLICATED_FILES: 'a.db' };
 const START = `self.db = new DatabaseSync('a.db'); insert(self.db, 1); self.db.exec('PRAGMA wal_checkpoint');`;
 const COUNT = `return process.listenerCount('SIGTERM')`;
 /** The flush is limited to 20 waits. Longer ones keep a slow machine from reaching that limit. */
-const PATIENT = `const { wait } = Atomics; Atomics.wait = (words, at, value) => wait(words, at, value, 3000);`;
+const PATIENT =
+  'const { wait } = Atomics; Atomics.wait = (words, at, value) => wait(words, at, value, 3000);';
 
-describe.skipIf(NODE_24.missing)(`a signal ${NODE_24.missing}`, () => {
+describe('a signal', () => {
   for (const runtime of SERVER_RUNTIMES) {
     test.skipIf(runtime.missing)(
       `is left to a listener, and otherwise updates the mirror, on ${runtime.name}`,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { scratchDirectory, type Variables } from '../../../support/driver-process.ts';
-import { NODE_24, startApplication, startCluster } from '../../../support/file-application.ts';
+import { startApplication, startCluster } from '../../../support/file-application.ts';
 
 ensureBuilt();
 
@@ -36,7 +36,7 @@ const PROGRAM = `
 const KEY = { QUORLITE_CONFIG: 'key.toml' };
 const LOCAL = { QUORLITE_REPLICATED_FILES: 'c.db', QUORLITE_LOCAL_FILES: 'a.db,b.db' };
 
-describe.skipIf(NODE_24.missing)(`a key in SQL ${NODE_24.missing}`, { timeout: 120_000 }, () => {
+describe('a key in SQL', { timeout: 120_000 }, () => {
   test.for<[string, string, () => Promise<Variables>]>([
     ['refused', 'by default', async () => ({})],
     ['refused', 'for a local file', async () => ({ ...KEY, ...LOCAL })],

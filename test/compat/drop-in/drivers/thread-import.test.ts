@@ -16,12 +16,12 @@ import {
   ProcessCluster,
   patientClient,
 } from '../../../support/process-cluster.ts';
-import { serverRuntime } from '../../../support/runtimes.ts';
+import { NODE } from '../../../support/runtimes.ts';
 
 ensureBuilt();
 vi.setConfig({ testTimeout: 120_000 });
 
-const { missing, command } = serverRuntime('node 24');
+const { command } = NODE;
 
 /** Runs code with the real SQLite as `db`, and then dies without closing it. Returns what it has printed. */
 function withSqlite(path: string, code: string): string {
@@ -79,7 +79,7 @@ function keptFile(path: string): string {
   return join(`${path}-quorlite`, name!);
 }
 
-describe.skipIf(missing)(`an existing file ${missing}`, () => {
+describe('an existing file', () => {
   test('is imported as SQLite would recover it, is kept unchanged, and can be exported again', async () => {
     const cwd = scratchDirectory();
     const [wal, hot, text] = ['wal.db', 'hot.db', 'text.db'].map((name) => join(cwd, name)) as [

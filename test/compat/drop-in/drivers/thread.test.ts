@@ -3,16 +3,15 @@ import { chownSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
-import { ciOrCampaign } from '../../../support/campaign.ts';
 import { DriverProcess, scratchDirectory } from '../../../support/driver-process.ts';
 import { CAN_CHANGE_OWNERS, notOwnedByServer, SERVER } from '../../../support/file-owners.ts';
 import { eventually, ProcessCluster } from '../../../support/process-cluster.ts';
-import { DISTINCT_RUNTIMES, SERVER_RUNTIMES } from '../../../support/runtimes.ts';
+import { SERVER_RUNTIMES } from '../../../support/runtimes.ts';
 
 ensureBuilt();
 vi.setConfig({ testTimeout: 120_000 });
 
-for (const { name, missing, command } of ciOrCampaign(DISTINCT_RUNTIMES, SERVER_RUNTIMES)) {
+for (const { name, missing, command } of SERVER_RUNTIMES) {
   test.skipIf(missing)(
     `${name}: blocking and asynchronous calls overlap, and the process ends ${missing}`,
     async () => {

@@ -514,7 +514,7 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     clients['remote'] = connect(node.url);
     clients['HTTP'] = connect(node.url, { webSocket: false });
     clients['connectSql'] = connectSql(node.url);
-    // Node.js 20 cannot start the worker thread from its source.
+    // The driver's thread runs only from the build.
     ensureBuilt();
     built = load('../../../../dist/node/sqlite3.js');
     vi.stubEnv('QUORLITE_URL', node.url);

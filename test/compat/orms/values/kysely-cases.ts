@@ -1,4 +1,4 @@
-/** The cases of `kysely.test.ts`. Node.js 24 also runs them, because better-sqlite3 needs it. */
+/** The cases of `kysely.test.ts`. `kysely-reference.ts` runs them on better-sqlite3. */
 import { CompiledQuery, type Kysely, sql } from 'kysely';
 import { type Case, type Outcomes, outcomesOf, storedForm } from './outcomes.ts';
 

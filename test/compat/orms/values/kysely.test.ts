@@ -6,24 +6,22 @@ import { Kysely } from 'kysely';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { QuorliteDialect } from '../../../../src/exports/kysely.ts';
 import { nextRows } from '../../../support/live.ts';
-import { serverRuntime } from '../../../support/runtimes.ts';
 import { type Db, record, TYPES } from './kysely-cases.ts';
 import { useClients } from './node.ts';
 import { differences, FAILS, type Outcomes, REFUSED } from './outcomes.ts';
 
-const NODE_24 = serverRuntime('node 24');
 const clients = useClients();
 
 function open(client: keyof typeof clients): Db {
   return new Kysely({ dialect: new QuorliteDialect(clients[client]) });
 }
 
-describe.skipIf(NODE_24.missing)(`compared with better-sqlite3 ${NODE_24.missing}`, () => {
+describe('compared with better-sqlite3', () => {
   let theirs: { [type: string]: Outcomes };
 
   beforeAll(async () => {
     const program = join(import.meta.dirname, 'kysely-reference.ts');
-    theirs = JSON.parse((await promisify(execFile)(NODE_24.command[0]!, [program])).stdout);
+    theirs = JSON.parse((await promisify(execFile)(process.execPath, [program])).stdout);
     expect(Object.values(theirs['integer']!)).not.toContain(FAILS);
   });
 

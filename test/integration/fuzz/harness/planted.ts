@@ -73,7 +73,7 @@ serve([
   planted(
     'endless-list',
     believing(() => {
-      // Node.js 24 lets `new Array(1000)` exceed a thread's heap limit.
+      // V8 lets `new Array(1000)` exceed a thread's heap limit.
       for (;;) kept.push(Array.from({ length: 1000 }, () => 0));
     }),
   ),

@@ -239,7 +239,7 @@ class Generator {
       [1, () => this.#iterate()],
       [
         2,
-        () => [`$.iterators.at(-1)?.next()`, ...(random.chance(0.5) ? ['$.endIterators()'] : [])],
+        () => ['$.iterators.at(-1)?.next()', ...(random.chance(0.5) ? ['$.endIterators()'] : [])],
       ],
       [2, () => (this.#driver === 'node-sqlite' ? this.#tagged() : this.#transaction(2))],
       [2, () => this.#once('$.b', [READS[0]!, READS[3]!, 'PRAGMA user_version'])],
@@ -384,9 +384,7 @@ class Generator {
 
   #value(kind: string): string {
     const random = this.#random;
-    // Node.js 24 rejects `undefined`, which later versions bind as NULL.
-    if (random.chance(0.015))
-      return random.pick(DOUBTFUL_VALUES.slice(this.#driver === 'node-sqlite' ? 1 : 0));
+    if (random.chance(0.015)) return random.pick(DOUBTFUL_VALUES);
     return random.pick(kind === '#' ? ['1', '1', '2', '2', '3', '4', '5n'] : VALUES);
   }
 }

@@ -36,7 +36,7 @@ export interface Report {
 
 /** The runtime that has the original. */
 export function runtimeOf(driver: Driver): ServerRuntime {
-  return serverRuntime(driver === 'bun-sqlite' ? 'bun' : 'node 24');
+  return serverRuntime(driver === 'bun-sqlite' ? 'bun' : 'node');
 }
 
 /** Defines `$.open(name)`, which opens a connection with the driver's defaults, except that it never waits for a lock. */

@@ -47,7 +47,7 @@ async function underTest(): Promise<ClientUnderTest> {
 
 testClient('through an observer', underTest);
 
-describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
+describe('an observer in Node.js', proves('Read replicas', 'Node.js'), () => {
   let cluster: GuardedCluster;
   let observer: RunningNode;
 

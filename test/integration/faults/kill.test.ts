@@ -71,7 +71,7 @@ async function exportHash(url: string, index: number): Promise<{ index: number; 
 
 test('no acknowledged write is lost or duplicated when leaders and then all nodes are killed', {
   timeout: 90_000 * SLOWDOWN,
-  ...proves(['Acknowledged writes survive a crash', 'Leader failover'], 'Node 20'),
+  ...proves(['Acknowledged writes survive a crash', 'Leader failover'], 'Node.js'),
 }, async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();

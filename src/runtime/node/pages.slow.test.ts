@@ -49,7 +49,7 @@ async function fill(db: Client): Promise<void> {
 
 describe(
   'a database ten times the size of the page cache',
-  proves('Databases larger than memory', 'Node 20'),
+  proves('Databases larger than memory', 'Node.js'),
   () => {
     test('survives a checkpoint and a restart, and its scratch file is removed at shutdown', async () => {
       const db = await start();

@@ -12,7 +12,7 @@ import { proves } from '../../support/proves.ts';
 const TOKEN = 'the API secret of this suite';
 const RAFT_SECRET = 'the Raft secret of this suite';
 
-describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), () => {
+describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node.js'), () => {
   let cluster: ProcessCluster;
   let db: Client;
 

@@ -136,7 +136,7 @@ test('a node mounted under an unconfigured path responds with a hint', async () 
 
 test.each(WAYS)(
   'HTTP and WebSockets work under a path: %s',
-  { timeout: 30_000, ...proves('Mounted in your server or Durable Object', 'Node 20') },
+  { timeout: 30_000, ...proves('Mounted in your server or Durable Object', 'Node.js') },
   async (_name, listener) => {
     const { server, url } = await existing();
     const refused: string[] = [];

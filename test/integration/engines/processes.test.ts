@@ -15,11 +15,11 @@ await suitesOn(
   loadSqljsEngine,
   ciOrCampaign(
     [],
-    ['test/integration/cluster/client.test.ts', 'test/integration/faults/kill.own-node.test.ts'],
+    ['test/integration/cluster/client.test.ts', 'test/integration/faults/kill.test.ts'],
   ),
 );
 
-describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
+describe('a cluster on sqljs', proves('The sql.js engine', 'Node.js'), () => {
   let cluster: ProcessCluster | null = null;
   afterEach(async () => {
     await cluster?.dispose();
