@@ -2,7 +2,14 @@
 import { QuorliteError } from '../../util/error.ts';
 import { wholeSecond } from './drizzle-names.ts';
 import type { Ledger, ToolFile } from './ledger.ts';
-import { appliedText, OWN_FILE_NAME, type Records, sha256Of, type ToolRecord } from './records.ts';
+import {
+  appliedText,
+  type Entry,
+  OWN_FILE_NAME,
+  type Records,
+  sha256Of,
+  type ToolRecord,
+} from './records.ts';
 
 /**
  * The names of those among `pending`. `records` must not include the ledger's table. Throws `MIGRATION_MISMATCH` if it is
@@ -42,6 +49,29 @@ export function refuseOtherTable({ tool, table, files }: Ledger, { tools }: Reco
       },
     );
   }
+}
+
+/**
+ * Throws `MIGRATION_MISMATCH` if these files may be in the other tool's table under another name or hash: Drizzle renames its
+ * files, and its baseline identifies none. Call it if the default table does not exist.
+ */
+export async function refuseUnknownRows(ledger: Ledger, { tools }: Records): Promise<void> {
+  const { tool, table, files } = ledger;
+  if (tool === 'Prisma') return;
+  const stems = new Set(files.map(({ name }) => stemOf(name)));
+  const hashes = new Set(await Promise.all(files.map(({ sql }) => sha256Of(sql))));
+  const isKnown = ({ name, hash }: Entry): boolean =>
+    stems.has(stemOf(name ?? '')) || hashes.has(hash ?? '');
+  const otherTool = tool === 'Drizzle' ? 'Wrangler' : 'Drizzle';
+  const other = tools.find((one) => one.tool === otherTool && !one.entries.every(isKnown));
+  if (other === undefined) return;
+  throw new QuorliteError(
+    'MIGRATION_MISMATCH',
+    `these migrations may have run already: ${other.table} has rows that match none of them`,
+    {
+      hint: `nothing was applied; record those that have run with "quorlite migrate baseline --to NUMBER --table ${table}". If none has run, pass migrationsTable: '${table}', or --table ${table}`,
+    },
+  );
 }
 
 /** `0001_a.sql`, `0001_a/migration.sql` and `0001_a` are one migration. */

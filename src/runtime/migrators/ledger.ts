@@ -24,7 +24,7 @@ import { beginOfStatement } from '../../state-machine/database/sql-text.ts';
 import { resolveDeadline } from '../../util/deadline.ts';
 import { amendError, badRequest, isClientError, type QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { appliedElsewhere, refuseOtherTable } from './applied-elsewhere.ts';
+import { appliedElsewhere, refuseOtherTable, refuseUnknownRows } from './applied-elsewhere.ts';
 import { fresh, type Reader, readRecords, select, sha256Of, type Tool } from './records.ts';
 
 /** Default timeout per file. */
@@ -115,7 +115,10 @@ export async function readBacklog(
   if (backlog.files.length === 0) return { ...backlog, elsewhere: new Set() };
   const records = await readRecords(client, options, ledger.table);
   try {
-    if (columns.length === 0 && !ledger.isTableGiven) refuseOtherTable(ledger, records);
+    if (columns.length === 0 && !ledger.isTableGiven) {
+      refuseOtherTable(ledger, records);
+      await refuseUnknownRows(ledger, records);
+    }
     return { ...backlog, elsewhere: await appliedElsewhere(ledger, backlog.files, records) };
   } catch (error) {
     if (!isClientError(error)) throw error;

@@ -217,6 +217,26 @@ describe('a file that another record lists does not run again', () => {
     expect(await runs()).toBe('ab');
   });
 
+  const LATER_LAYOUT = { ...nested([A, B]), '20260101000000_f/snapshot.json': '{}' };
+  test.each<[string, Adapter, Files, Adapter, string]>([
+    ["Drizzle's hash", drizzle, journal([`${A}\r\n`, B]), wrangler, 'd1_migrations'],
+    ["Wrangler's name", wrangler, LATER_LAYOUT, drizzle, '__drizzle_migrations'],
+  ])(
+    'if %s matches no file, the new table must be named',
+    async (_, before, files, after, table) => {
+      save(journal([A]));
+      await before();
+      rmSync(folder, { recursive: true });
+      save(files);
+      const refusal = { code: 'MIGRATION_MISMATCH', hint: expect.stringContaining(table) };
+      await expect(after()).rejects.toMatchObject(refusal);
+      expect(await runs()).toBe('a');
+      await after({ migrationsTable: table });
+      await after();
+      expect(await runs()).toBe('aab');
+    },
+  );
+
   test('a file that has changed since is refused', async () => {
     await asOwn(A);
     save(journal([B]));
