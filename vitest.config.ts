@@ -59,7 +59,9 @@ export default defineConfig({
     // Files share their worker's loaded modules, so a test must restore any global that it changes.
     isolate: false,
     // Transforming the sources takes longer than most test files.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
+    // Clearing them before each test would also clear those of concurrent tests.
+    clearMocks: false,
     // It only detects a hang. A busy machine makes a test several times slower.
     testTimeout: 90_000,
     // Hooks build, install and delete packages, which can take minutes on a busy disk.

@@ -31,12 +31,14 @@ function render(path, markdown, sourceUrl) {
   let title = '';
   const repeats = new Map();
   const renderer = {
-    link(href, _title, text) {
+    link({ href, tokens }) {
+      const text = this.parser.parseInline(tokens);
       const target = linkTarget(path, href, sourceUrl);
       return target === null ? text : `<a href="${target.replaceAll('"', '%22')}">${text}</a>`;
     },
     // The manual's links use GitHub's anchors.
-    heading(html, level) {
+    heading({ tokens, depth: level }) {
+      const html = this.parser.parseInline(tokens);
       const text = html.replace(/<[^>]*>/g, '');
       title ||= text;
       const slug = text

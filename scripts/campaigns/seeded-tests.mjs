@@ -82,7 +82,7 @@ function flatten(nodes, prefix) {
     const body = title && node.expression.arguments.at(-1).body?.body;
     if (!Array.isArray(body)) return { node, prefix };
     const options = node.expression.arguments.slice(1, -1);
-    return flatten([...options, ...body], `${prefix}${title} `);
+    return flatten([...options, ...body], `${prefix}${title} > `);
   });
 }
 

@@ -19,7 +19,7 @@ export default class SkipsReporter {
 
   onTestRunEnd(modules) {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
-    const selected = tests.filter((test) => this.#pattern.test(nameOf(test)));
+    const selected = tests.filter((test) => this.#pattern.test(test.fullName));
     for (const test of selected) {
       if (WITH_INAPPLICABLE_TESTS.includes(test.module.relativeModuleId)) continue;
       if (test.result().state === 'skipped') process.stdout.write(` ↓ ${test.fullName}\n`);
@@ -28,9 +28,4 @@ export default class SkipsReporter {
     process.stdout.write(`No test matches ${this.#pattern}.\n`);
     process.exitCode = 1;
   }
-}
-
-/** The name with which Vitest compares the pattern. */
-function nameOf({ parent, name }) {
-  return parent.type === 'module' ? name : `${nameOf(parent)} ${name}`;
 }

@@ -1,5 +1,5 @@
 /** The parts that embedded and remote clients share. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ConnectOptions, connect } from '../runtime/connect.ts';
 import { QuorliteError } from '../util/error.ts';
@@ -31,8 +31,8 @@ describe('sql', () => {
     expect(() => sql.join([])).toThrow(QuorliteError);
   });
 
-  test('no value is ever interpolated into the SQL', () => {
-    fc.assert(
+  test('no value is ever interpolated into the SQL', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.string(), fc.integer(), fc.constant(null))), (values) => {
         const made = sql.join(values.length === 0 ? [1] : values);
         expect(made.sql).toMatch(/^\?(, \?)*$/);
@@ -92,9 +92,9 @@ describe('rows', () => {
 });
 
 describe('sessions', () => {
-  test('the floor is the lowest pending sequence, and the window is never exceeded', () => {
+  test('the floor is the lowest pending sequence, and the window is never exceeded', async () => {
     const steps = fc.array(fc.record({ answer: fc.boolean(), pick: fc.nat() }), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), steps, (window, all) => {
         const session = new WriteSession(1, window);
         const open: number[] = [];

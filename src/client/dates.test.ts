@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type DateForm, dateText } from '../util/date-text.ts';
 import type { Params } from '../wire/value.ts';
@@ -26,9 +26,9 @@ function cluster(...statuses: { dates: DateForm | null }[]): { dates: Dates; ask
 }
 
 describe('dates', () => {
-  test('strings sort by time, with and without milliseconds', () => {
+  test('strings sort by time, with and without milliseconds', async () => {
     const year10000 = Date.UTC(10_000, 0) - 1;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: year10000 }), { minLength: 2 }), (times) => {
         // SQLite itself writes whole seconds.
         const all = times.flatMap((ms) => [ms, ms - (ms % 1000)]);

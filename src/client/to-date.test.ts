@@ -1,6 +1,6 @@
 /** `toDate` and `decode` against SQLite's own date functions. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { startNode } from '../runtime/node/start-node.ts';
@@ -52,7 +52,7 @@ function timeOf(stored: string | number): number | null {
 }
 
 test('toDate parses the same values as SQLite, to the millisecond', async () => {
-  const check = fc.asyncProperty(value, async (stored) => {
+  const check = fc.property(value, async (stored) => {
     const read = "SELECT round(unixepoch(?, 'subsec') * 1000)";
     expect(timeOf(stored)).toBe(await node.client.queryValue(read, [stored]));
   });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { environmentLayer, flagLayer, mergeLayers } from './layers.ts';
@@ -58,7 +58,7 @@ test('tls options merge from flag, environment and file, and secrets are redacte
   }
 });
 
-test('any tls flag is parsed, or rejected without revealing its secret', () => {
+test('any tls flag is parsed, or rejected without revealing its secret', async () => {
   const word = fc.constantFrom('auto', ',', '=', ' ', 'secret=', 'ca=', 'peers', PIN, secretRaft);
   const property = fc.property(fc.array(word), (words) => {
     try {
@@ -68,5 +68,5 @@ test('any tls flag is parsed, or rejected without revealing its secret', () => {
       expect(String(error)).not.toContain(secretRaft);
     }
   });
-  fc.assert(property, { seed: 40, numRuns: 1000 });
+  await fc.assert(property, { seed: 40, numRuns: 1000 });
 });

@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Inflights } from './inflights.ts';
 
-test('R7: the window is a queue bounded in messages and bytes', () => {
+test('R7: the window is a queue bounded in messages and bytes', async () => {
   const step = fc.oneof(
     fc.record({ add: fc.integer({ min: 0, max: 50 }) }),
     fc.record({ free: fc.integer({ min: 0, max: 30 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 4 }), fc.array(step), (size, steps) => {
       const window = new Inflights(size, 100);
       let model: { last: number; bytes: number }[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Entry, EntryKind, makeEntry } from '../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
@@ -63,8 +63,8 @@ function expectSame(log: RaftLog, model: Model): void {
   }
 }
 
-test('R1, R3: merging keeps what matches and replaces what conflicts, like a naive array', () => {
-  fc.assert(
+test('R1, R3: merging keeps what matches and replaces what conflicts, like a naive array', async () => {
+  await fc.assert(
     fc.property(terms, terms, fc.nat(20), (mine, theirs, from) => {
       const start = Math.min(from, theirs.length);
       const sent = theirs.slice(start).map((term, at) => entry(start + 1 + at, term));
@@ -89,14 +89,14 @@ function isAscending(list: readonly number[]): boolean {
   return list.every((term, at) => at === 0 || list[at - 1]! <= term);
 }
 
-test('appending, truncating and compacting in any order agree with a naive array', () => {
+test('appending, truncating and compacting in any order agree with a naive array', async () => {
   const action = fc.oneof(
     fc.record({ append: fc.integer({ min: 0, max: 2 }) }),
     fc.record({ rewrite: fc.nat(30) }),
     fc.record({ apply: fc.nat(5) }),
     fc.record({ compact: fc.nat(5) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 40 }), (actions) => {
       const log = logOf([]);
       const model: Model = { base: 0, baseTerm: 0, terms: [], commit: 0 };
@@ -135,8 +135,8 @@ function perform(log: RaftLog, model: Model, action: Action): void {
   }
 }
 
-test('R5: the hint is the last entry at or below the probe, in index and in term', () => {
-  fc.assert(
+test('R5: the hint is the last entry at or below the probe, in index and in term', async () => {
+  await fc.assert(
     fc.property(terms, fc.nat(25), fc.integer({ min: 0, max: 6 }), (list, index, term) => {
       const hint = logOf(list).lastAtOrBelow(index, term);
       let naive = Math.min(index, list.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   EMPTY_MEMBERSHIP,
@@ -37,8 +37,8 @@ const changes = fc.uniqueArray(change, {
   selector: (each) => (each.type === 'remove' ? each.replica : each.member.replica),
 });
 
-test('any sequence of changes agrees with a simple map from replica to role', () => {
-  fc.assert(
+test('any sequence of changes agrees with a simple map from replica to role', async () => {
+  await fc.assert(
     fc.property(fc.array(changes, { maxLength: 8 }), (sequence) => {
       let roles = new Map([1, 2, 3].map((id) => [id, 'voter']));
       let membership = found(1, 2, 3);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { quorumValue, voteResult } from './quorum.ts';
 
@@ -22,8 +22,8 @@ function both(
   return most(voters, test) && (outgoing.length === 0 || most(outgoing, test));
 }
 
-test('R10, L4: the quorum value is the largest that a majority of every half has reached', () => {
-  fc.assert(
+test('R10, L4: the quorum value is the largest that a majority of every half has reached', async () => {
+  await fc.assert(
     fc.property(halves, values, (config, reached) => {
       let naive = 0;
       for (let value = 0; value <= 6; value++) {
@@ -39,8 +39,8 @@ test('R10: the quorum value is correct for large configurations', () => {
   expect(quorumValue({ voters, outgoing: [] }, (voter) => voter)).toBe(50);
 });
 
-test('a vote is won by a majority of every half, lost when one half can no longer win', () => {
-  fc.assert(
+test('a vote is won by a majority of every half, lost when one half can no longer win', async () => {
+  await fc.assert(
     fc.property(halves, answers, (config, votes) => {
       const result = voteResult(config, (voter) => votes[voter]);
       const won = both(config, (voter) => votes[voter] === true);

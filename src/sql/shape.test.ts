@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { shapeOf, unboundStatements } from './shape.ts';
 
@@ -11,7 +11,7 @@ test.each([
   ["SELECT /* ' */ 'a''--' -- '\n AS é1", 'SELECT ? AS é1'],
 ])('%s', (sql, shape) => expect(shapeOf(sql, true)).toBe(shape));
 
-test('no value or comment leaks, wherever the SQL is truncated', () => {
+test('no value or comment leaks, wherever the SQL is truncated', async () => {
   const unit = fc.constantFrom(
     "'",
     '"',
@@ -36,7 +36,7 @@ test('no value or comment leaks, wherever the SQL is truncated', () => {
       { sql: `SELECT ${value} + ? + ${value}`, parameters: 1 },
     ]);
   });
-  fc.assert(property, { seed: 42, numRuns: 500 });
+  await fc.assert(property, { seed: 42, numRuns: 500 });
 });
 
 test.each(["'", '/*', '(?),', '? ,', ' ', '1e+', '['])(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { splitStatements } from './statements.ts';
 
@@ -38,7 +38,7 @@ describe('splitStatements', () => {
     expect(splitStatements(text)).toEqual({ statements, rest });
   });
 
-  test('splitting line by line matches splitting the whole text', () => {
+  test('splitting line by line matches splitting the whole text', async () => {
     const piece = fc.constantFrom(
       'SELECT 1',
       ';',
@@ -50,7 +50,7 @@ describe('splitStatements', () => {
       ' x; ',
       'END',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 20 }), (pieces) => {
         const text = pieces.join(' ');
         const whole = splitStatements(text);

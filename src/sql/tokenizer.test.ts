@@ -1,5 +1,5 @@
 /** Compares the tokenizer and the statement splitter with the real engine, on seeded random text. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
 import { engineUnderTest } from '../../test/support/engine.ts';
@@ -36,7 +36,7 @@ function attempt<T>(compile: () => T): T | SqlError {
   }
 }
 
-test('finds the token that SQLite quotes in a syntax error', () => {
+test('finds the token that SQLite quotes in a syntax error', async () => {
   // Only a semicolon can follow, so SQLite's error names the first token after it.
   const prefix = 'DROP TABLE t/**/';
   const kinds = new Set<string>();
@@ -55,11 +55,11 @@ test('finds the token that SQLite quotes in a syntax error', () => {
     expect(messages).toContain((error as SqlError).message);
     kinds.add(kindAt(sql, start));
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
   expect(kinds.size).toBe(7);
 });
 
-test('gives a token the kind and the value that SQLite gives it', () => {
+test('gives a token the kind and the value that SQLite gives it', async () => {
   const seen = new Set<string>();
   const property = fc.property(noise, (text) => {
     const { token, kind } = new Tokens(text);
@@ -81,11 +81,11 @@ test('gives a token the kind and the value that SQLite gives it', () => {
     }
     seen.add(kind);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
   expect(seen.size).toBe(6);
 });
 
-test('ends a statement where SQLite ends it, also when the search is sliced', () => {
+test('ends a statement where SQLite ends it, also when the search is sliced', async () => {
   const wrapped = fc
     .tuple(
       fc.constantFrom("'…'", '1 "…"', '1 […]', '1 `…`', '1/*…*/', '1--…\n', '$a(…)', '1 a$…', '…'),
@@ -116,7 +116,7 @@ test('ends a statement where SQLite ends it, also when the search is sliced', ()
     expect(end).toBe(result.next);
     compiled++;
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
   expect(compiled).toBeGreaterThan(RUNS.numRuns / 4);
 });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { testIdentityStore } from '../../test/support/conformance/identity-store.ts';
@@ -45,8 +45,8 @@ const step = fc.oneof(
 );
 
 describe('folder in rows', () => {
-  test('files match the in-memory folder under any writes, truncations and restarts', () => {
-    fc.assert(
+  test('files match the in-memory folder under any writes, truncations and restarts', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const rows = new RowDatabase();
         let folder = openRowFolder(rows);

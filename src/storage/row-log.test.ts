@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   entries,
@@ -124,7 +124,7 @@ test('a kill after any change keeps the entries, the vote and the commit index, 
   });
   const rows = new RowDatabase();
   const steps = fc.array(step, { minLength: 25, maxLength: 25 });
-  const property = fc.asyncProperty(steps, fc.nat(10), async (list, upgradeAt) => {
+  const property = fc.property(steps, fc.nat(10), async (list, upgradeAt) => {
     rows.exec('DROP TABLE IF EXISTS log_parts');
     rows.exec('DROP TABLE IF EXISTS log_state');
     let log = createRowLogStore(rows);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { keyOfBytes } from './byte-key.ts';
 import { type Fork, VersionedMap } from './versioned-map.ts';
@@ -91,8 +91,8 @@ function compare(
 }
 
 describe('VersionedMap', () => {
-  it('behaves like copies of a map (property)', () => {
-    fc.assert(fc.property(fc.array(command, { maxLength: 120 }), compare), { numRuns: 400 });
+  it('behaves like copies of a map (property)', async () => {
+    await fc.assert(fc.property(fc.array(command, { maxLength: 120 }), compare), { numRuns: 400 });
   });
 
   it('a fork can be iterated while the map changes', () => {
@@ -153,9 +153,9 @@ describe('VersionedMap', () => {
     expect(() => [...map.fork().dirtySince(first)]).toThrow('forgotten');
   });
 
-  it('byte keys round-trip', () => {
+  it('byte keys round-trip', async () => {
     const bytesOfKey = (key: string) => Uint8Array.from(key, (char) => char.charCodeAt(0));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
         expect(bytesOfKey(keyOfBytes(bytes))).toEqual(bytes);
       }),

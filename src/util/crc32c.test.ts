@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { crc32c } from './crc32c.ts';
 
@@ -7,7 +7,7 @@ describe('crc32c', () => {
     expect(crc32c(new TextEncoder().encode('123456789'))).toBe(0xe3069283);
   });
 
-  test('equals the bit-by-bit definition, in one piece and in two', () => {
+  test('equals the bit-by-bit definition, in one piece and in two', async () => {
     function slow(bytes: Uint8Array): number {
       let crc = ~0;
       for (const byte of bytes) {
@@ -16,7 +16,7 @@ describe('crc32c', () => {
       }
       return ~crc >>> 0;
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(100), (bytes, cut) => {
         expect(crc32c(bytes)).toBe(slow(bytes));
         const at = Math.min(cut, bytes.length);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { DueHeap, type Place } from './due-heap.ts';
 
-test('DueHeap returns the minimum after any adds and removals', () => {
+test('DueHeap returns the minimum after any adds and removals', async () => {
   const step = fc.record({ at: fc.nat(9), remove: fc.option(fc.nat(50)) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = new DueHeap<number>();
       let places: Place<number>[] = [];

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Fifo } from './fifo.ts';
 
-test('a Fifo behaves like an array with push and shift', () => {
+test('a Fifo behaves like an array with push and shift', async () => {
   const word = fc.constantFrom('shift', 'odd', 'take');
   const step = fc.oneof(word, fc.integer({ min: 1, max: 99 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
       const queue = new Fifo<number>();
       let array: number[] = [];

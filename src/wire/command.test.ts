@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { ByteWriter } from './bytes.ts';
@@ -13,7 +13,7 @@ const commands = fc.record({
   fate: fc.constantFrom('kept', 'kept', 'kept', 'cancelled', 'taken back'),
 });
 
-test('a pre-encoded operation omits only repeated SQL, and copy restores it', () => {
+test('a pre-encoded operation omits only repeated SQL, and copy restores it', async () => {
   const property = fc.property(fc.array(commands, { minLength: 20 }), (all) => {
     const builder = new BatchBuilder(1);
     let above: string | null = null;
@@ -36,5 +36,5 @@ test('a pre-encoded operation omits only repeated SQL, and copy restores it', ()
       above = op === 'execute' && fate === 'kept' ? sql : null;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: ciOrCampaign(30, 100) });
+  await fc.assert(property, { seed: 1, numRuns: ciOrCampaign(30, 100) });
 });

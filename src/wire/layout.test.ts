@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { flagged, type Layout, list, oneOf, record, TEXT, UINT } from './layout.ts';
@@ -27,8 +27,8 @@ test.each<[Note, number[]]>([
   expect(NOTE.read(new ByteReader(Uint8Array.from(bytes)))).toStrictEqual(note);
 });
 
-test('arbitrary bytes are refused, or decode to a value that round-trips', () => {
-  fc.assert(
+test('arbitrary bytes are refused, or decode to a value that round-trips', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ max: 5 }), (bytes) => {
       let note: Note;
       try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isVectorType, toVector, vectorPreview } from './vector-value.ts';
 
@@ -34,9 +34,9 @@ test.each([bytesOf('0000'), bytesOf('000009'), bytesOf('04'), '[1,', '["1"]', '{
   },
 );
 
-test('a preview never throws, whatever the column holds', () => {
+test('a preview never throws, whatever the column holds', async () => {
   const tagged = fc.tuple(fc.uint8Array({ maxLength: 40 }), fc.nat(7));
-  fc.assert(
+  await fc.assert(
     fc.property(tagged, ([bytes, type]) => {
       vectorPreview('F32_BLOB(3)', Uint8Array.of(...bytes, type));
     }),

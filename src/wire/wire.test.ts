@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyText } from '../../test/support/any-text.ts';
 import { quickText } from '../runtime/servers/fast-utf8.ts';
@@ -112,8 +112,8 @@ describe('long strings', () => {
 });
 
 describe('bytes', () => {
-  test('integers, strings and blobs round-trip', () => {
-    fc.assert(
+  test('integers, strings and blobs round-trip', async () => {
+    await fc.assert(
       fc.property(safe, anyText, fc.uint8Array(), (n, text, blob) => {
         const input = written((out) => {
           out.uint(n);
@@ -136,17 +136,17 @@ describe('bytes', () => {
 });
 
 describe('values', () => {
-  test('every SQL value round-trips', () => {
-    fc.assert(
+  test('every SQL value round-trips', async () => {
+    await fc.assert(
       fc.property(sqlValue, (value) => {
         expect(readValue(written((out) => writeValue(out, value)))).toEqual(value);
       }),
     );
   });
 
-  test('named and positional parameters round-trip', () => {
+  test('named and positional parameters round-trip', async () => {
     const lists = fc.oneof(fc.array(sqlValue), fc.dictionary(fc.string(), sqlValue));
-    fc.assert(
+    await fc.assert(
       fc.property(lists, (params) => {
         const back = readParams(written((out) => writeParams(out, params)));
         expect(Array.isArray(back) ? back : { ...back }).toEqual(params);
@@ -173,8 +173,8 @@ describe('values', () => {
 });
 
 describe('entries', () => {
-  test('a record round-trips, and any flipped bit is detected', () => {
-    fc.assert(
+  test('a record round-trips, and any flipped bit is detected', async () => {
+    await fc.assert(
       fc.property(
         safe,
         safe,

@@ -3,8 +3,7 @@
  * not start under Wine 8, so Node.js strips the types, and this script replaces Vitest's worker.
  */
 import { pathToFileURL } from 'node:url';
-import { startTests } from '@vitest/runner';
-import { getTasks } from '@vitest/runner/utils';
+import { startTests } from 'vitest/internal/browser';
 
 const config = {
   root: process.cwd(),
@@ -19,6 +18,10 @@ const worker = { config, environment: { name: 'node' }, metaEnv: process.env };
 globalThis.__vitest_worker__ = worker;
 const { createExpect } = await import('vitest');
 
+function withDescendants(task) {
+  return [task, ...(task.tasks ?? []).flatMap(withDescendants)];
+}
+
 const files = await startTests([process.argv[2]], {
   config,
   trace: (...args) => args.at(-1)(),
@@ -28,7 +31,7 @@ const files = await startTests([process.argv[2]], {
     worker.current = test;
   },
 });
-const tasks = getTasks(files);
+const tasks = files.flatMap(withDescendants);
 for (const { name, result } of tasks) {
   for (const { message, stack, diff } of result?.errors ?? []) {
     process.stdout.write(`FAILED ${name}\n${stack ?? message}\n${diff ?? ''}\n`);

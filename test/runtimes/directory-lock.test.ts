@@ -74,7 +74,7 @@ async function lock(
     return lines.next();
   }
   onTestFinished(async () => void (await kill()));
-  return { pid: child.pid!, output: (await lines.next()).value, release, kill };
+  return { pid: child.pid!, output: (await lines.next()).value!, release, kill };
 }
 
 describe.runIf(process.platform === 'linux')('on Linux', { timeout: 60_000 }, () => {
@@ -110,7 +110,7 @@ describe.runIf(process.platform === 'linux')('on Linux', { timeout: 60_000 }, ()
     const { pid } = await lock(NODE, path, 'bare');
     process.kill(pid, 'SIGSTOP');
     const address = join(path, readdirSync(path).find((name) => name !== 'LOCK')!);
-    for (let isFull = false; !isFull; ) {
+    for (let isFull = false; !isFull;) {
       const socket = connect(address);
       isFull = await once(socket, 'connect').then(
         () => false,

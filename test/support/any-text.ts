@@ -1,5 +1,5 @@
 /** Arbitrary Unicode strings for property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /**
  * Any code point except surrogates. fast-check's unit `binary` is equivalent, but retains 90 MB of

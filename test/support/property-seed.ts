@@ -1,4 +1,4 @@
 /** Makes every property test reproducible. `PROPERTY_SEED` selects other inputs. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 fc.configureGlobal({ seed: Number(process.env['PROPERTY_SEED'] ?? 1) });

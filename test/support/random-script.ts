@@ -1,5 +1,5 @@
 /** Random SQL scripts with known statement boundaries, for tests of SQL splitters. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const blank = fc.constantFrom(' ', '\n', '\t', " /* ; ' */ ", '/**/', " -- it's; END;\n", '\r\n');
 const expression = fc.constantFrom(

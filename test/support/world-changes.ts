@@ -1,5 +1,5 @@
 /** Random changes to pages and sections, for property tests of checkpoints. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { World } from './conformance/snapshot-store.ts';
 
 const page = (pages: number) =>

@@ -1,6 +1,6 @@
 /** A thread sees the pinned pages regardless of read-ahead, eviction and later writes. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type PageSlot, pinnedPages, storePages } from '../../src/node/reads/page-slot.ts';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
@@ -256,7 +256,7 @@ describe('RemotePages', () => {
     ['the memory store', memoryStore],
     ['a small cache', () => cachedStore(8)],
     ['a named database', () => volumeStore(8)],
-  ])('random reads, writes and truncations match the pin in %s', (_, open) => {
+  ])('random reads, writes and truncations match the pin in %s', async (_, open) => {
     const page = fc.integer({ min: 1, max: 90 });
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ read: page }) },
@@ -268,7 +268,7 @@ describe('RemotePages', () => {
         arbitrary: fc.record({ look: fc.boolean(), patience: fc.integer({ min: 1, max: 99 }) }),
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 200, maxLength: 400, size: 'max' }), (steps) => {
         const joined = new Joined(open());
         const { store } = joined;

@@ -1,6 +1,6 @@
 /** The thread and the owner both see the thread's writes, however small its cache is. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { storePages } from '../../src/node/reads/page-slot.ts';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
@@ -63,8 +63,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom<Step>({ op: 'abort' }, { op: 'commit' }) },
 );
 
-test('thread and owner match a model store after every step', () => {
-  fc.assert(
+test('thread and owner match a model store after every step', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
       const { owner, thread, begin } = new Joined();
       const model = createMemoryPageStore({ maxBytes: 2 ** 26 });
@@ -113,10 +113,10 @@ test.each([
   ['a small cache', () => cachedStore(8)],
   ['a named database', () => volumeStore(64)],
   ['a transaction', () => transactionStore(40)],
-])('the thread sees its writes and the last commit in %s', (_, open) => {
+])('the thread sees its writes and the last commit in %s', async (_, open) => {
   const small = fc.integer({ min: 1, max: 40 });
   const change = fc.record({ page: small, value: fc.nat(250), read: small, end: fc.nat(30) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 100, maxLength: 200 }), (changes) => {
       const { owner, thread, begin } = new Joined(4, open());
       for (let page = owner.pageCount + 1; page <= 40; page++) fillPage(owner, page, 1);

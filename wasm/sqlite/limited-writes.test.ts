@@ -1,7 +1,7 @@
 /** UPDATE and DELETE with ORDER BY and LIMIT behave as in a SQLite that is compiled with them. */
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { withD1Marker } from '../../src/sql/d1-marker.ts';
 import * as Since from '../../src/wire/since.ts';
@@ -84,12 +84,12 @@ test
     ...[...'twrsvf'].map((table) => [table, Since.rewrittenStatements] as const),
     ...[...'sv'].map((table) => [table, Since.limitedViews] as const),
     ...[...'tv'].map((table) => [table, Since.limitedJoins] as const),
-  ])('on %s at feature level %i, the results are those of sqlite3', (table, level) => {
+  ])('on %s at feature level %i, the results are those of sqlite3', async (table, level) => {
   writer.featureLevel = level;
   const parts = fc.tuple(...PARTS.map((choices) => fc.constantFrom(...choices)));
   const blank = fc.constantFrom(' ', '/* where ? */', ' -- limit (\n');
-  const statements = fc
-    .sample(fc.tuple(parts, blank), { seed: 1, numRuns: 120 })
+  const samples = await fc.sample(fc.tuple(parts, blank), { seed: 1, numRuns: 120 });
+  const statements = samples
     .map(([[ctes, head, where, returning, ...rest], by]) => {
       const filter = where && `${head!.includes('WHERE') ? 'AND' : 'WHERE'} ${where}`;
       // Virtual tables have no RETURNING, and that of a view has changed between SQLite's releases.
@@ -279,7 +279,7 @@ test('a rewrite for a table that was rolled back is not reused', () => {
   expect(run('SELECT count(*) FROM w')).toEqual([[7]]);
 });
 
-test('any sequence of tokens compiles or fails with an ordinary error', () => {
+test('any sequence of tokens compiles or fails with an ordinary error', async () => {
   const word = fc.constantFrom(
     ...'t v FROM SET a = WHERE RETURNING ORDER BY LIMIT LIMIT 1 , ( ) ? ?0 :a : #1 ; \' " -- /*'.split(
       ' ',
@@ -292,7 +292,7 @@ test('any sequence of tokens compiles or fails with an ordinary error', () => {
     'WITH',
     'UPDATE OR',
   );
-  for (const [first, words] of fc.sample(fc.tuple(head, fc.array(word, { maxLength: 6 })), {
+  for (const [first, words] of await fc.sample(fc.tuple(head, fc.array(word, { maxLength: 6 })), {
     seed: 1,
     numRuns: ciOrCampaign(750, 3000),
   })) {

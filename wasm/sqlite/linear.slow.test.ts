@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
 import {
@@ -122,8 +122,8 @@ describe('linear functions', () => {
   const ours = openWriter();
   const theirs = openWithOriginals();
 
-  test.each(SIGNATURES)('%s gives what the original gives', (name, count) => {
-    fc.assert(
+  test.each(SIGNATURES)('%s gives what the original gives', async (name, count) => {
+    await fc.assert(
       fc.property(fc.array(argument, { minLength: count, maxLength: count }), (args) => {
         expect(evaluate(ours, name, args)).toEqual(evaluate(theirs, name, args));
       }),
@@ -131,9 +131,9 @@ describe('linear functions', () => {
     );
   });
 
-  test.each(SIGNATURES)('%s agrees on text made of its own arguments', (name, count) => {
+  test.each(SIGNATURES)('%s agrees on text made of its own arguments', async (name, count) => {
     const word = fc.string({ unit: fc.constantFrom('a', 'b', 'ü', '4', 'e'), maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 12 }), word, word, (parts, inner, by) => {
         const args = [parts.join(inner), inner, by].slice(0, count);
         const wrapped = args.map((value) => ({ value, asText: false }));

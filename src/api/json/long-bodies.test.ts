@@ -1,6 +1,6 @@
 /** Parsing in pieces gives the same values and errors as parsing in one step. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { parseLongJson } from './long-bodies.ts';
@@ -49,7 +49,7 @@ const { json } = fc.letrec<{ json: string }>((tie) => ({
 describe('a body parsed in pieces', () => {
   it('has the same values', async () => {
     await fc.assert(
-      fc.asyncProperty(json, fc.constantFrom('', ' \r\n', '\ufeff'), (text, before) =>
+      fc.property(json, fc.constantFrom('', ' \r\n', '\ufeff'), (text, before) =>
         expectSame(before + text),
       ),
       { numRuns: ciOrCampaign(30, 100) },
@@ -63,7 +63,7 @@ describe('a body parsed in pieces', () => {
       fc.constantFrom(',', ']', '}', '[', '{', ':', '"', '1', ''),
     );
     await fc.assert(
-      fc.asyncProperty(json, change, async (text, [at, removed, added]) => {
+      fc.property(json, change, async (text, [at, removed, added]) => {
         const short = text.replaceAll(LONG, '~');
         const from = at % (short.length + 1);
         const changed = short.slice(0, from) + added + short.slice(from + removed);

@@ -1,5 +1,5 @@
 /** All row encoders agree, and long results yield to the event loop. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { anyText } from '../../../test/support/any-text.ts';
 import type { SqlValue } from '../../wire/value.ts';
@@ -29,8 +29,8 @@ function whole(text: JsonText): string {
   return typeof text === 'string' ? text : [...text].join('');
 }
 
-test('arrays and objects hold the same values', () => {
-  fc.assert(
+test('arrays and objects hold the same values', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(sqlValue, sqlValue)), (rows) => {
       const arrays = JSON.parse(jsonRows(rows)) as unknown[][];
       const objects = JSON.parse(jsonObjects(columns, rows)) as { [name: string]: unknown }[];
@@ -39,9 +39,9 @@ test('arrays and objects hold the same values', () => {
   );
 });
 
-test('encoding in pieces equals encoding in one step', () => {
+test('encoding in pieces equals encoding in one step', async () => {
   const value = fc.oneof({ weight: 5, arbitrary: sqlValue }, longText, longBlob);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(value, value), { maxLength: 5 }),
       fc.boolean(),

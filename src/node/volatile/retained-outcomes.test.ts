@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { type Answer, RetainedOutcomes } from './retained-outcomes.ts';
@@ -11,7 +11,7 @@ function sent(answers: RetainedOutcomes): RetainedOutcomes {
   return RetainedOutcomes.read(new ByteReader(out.bytes, 0, out.length));
 }
 
-test('retained outcomes behave like a map, in any order of arrival', () => {
+test('retained outcomes behave like a map, in any order of arrival', async () => {
   const property = fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
     let answers = new RetainedOutcomes();
     const model = new Map<number, Answer>();
@@ -36,5 +36,5 @@ test('retained outcomes behave like a map, in any order of arrival', () => {
       expect(answers.get(sequence)).toEqual(model.get(sequence));
     }
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

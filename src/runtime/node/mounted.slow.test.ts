@@ -3,6 +3,8 @@ import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import { Hono } from 'hono';
+import { mount as mountInHono } from 'hono/mount';
+import { Hono as Hono4 } from 'hono-4';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { proves } from '../../../test/support/proves.ts';
@@ -66,8 +68,14 @@ async function mount(
 }
 
 function below(prefix: string): (node: RunningNode) => RequestListener {
-  return (node) => getRequestListener(new Hono().mount(prefix, node.fetch).fetch);
+  return (node) => getRequestListener(new Hono().all(`${prefix}/*`, mountInHono(node.fetch)).fetch);
 }
+
+const inHono4 = (node: RunningNode): RequestListener =>
+  getRequestListener(new Hono4().mount('/db', node.fetch).fetch);
+
+const allInHono4 = (node: RunningNode): RequestListener =>
+  getRequestListener(new Hono4().all('/db/*', (c) => node.fetch(c.req.raw)).fetch);
 
 const all = (node: RunningNode): RequestListener => {
   const app = new Hono().get('/', (c) => c.text('not the node'));
@@ -90,7 +98,9 @@ async function query(url: string, sql: string): Promise<unknown> {
 }
 
 const WAYS: [name: string, listener: (node: RunningNode) => RequestListener][] = [
-  ['app.mount', below('/db')],
+  ['hono/mount', below('/db')],
+  ['app.mount of Hono 4', inHono4],
+  ['app.all of Hono 4', allInHono4],
   ['app.all', all],
   ['app.route', routed],
   ['no framework', (node) => getRequestListener(node.fetch)],

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
@@ -134,7 +134,7 @@ test.each([true, false])('the fast path responds like the adapter; token: %s', a
     }),
   );
   const statuses = new Set<string>();
-  const property = fc.asyncProperty(requests, async (text) => {
+  const property = fc.property(requests, async (text) => {
     const [got, wanted] = await Promise.all([exchange(ours, text), exchange(adapter, text)]);
     expect(linesOf(got)).toEqual(linesOf(wanted));
     expect(got.slice(0, 12)).toBe(wanted.slice(0, 12));

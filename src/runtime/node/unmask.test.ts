@@ -1,11 +1,11 @@
 import { createRequire } from 'node:module';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FrameUnmasker } from './unmask.ts';
 
 const { Receiver, Sender } = createRequire(import.meta.url)('ws');
 
-test('ws receives the same messages however the frames are split, and large frames need no unmasking', () => {
+test('ws receives the same messages however the frames are split, and large frames need no unmasking', async () => {
   const lengths = fc.array(fc.constantFrom(0, 1, 125, 126, 65_535, 65_536, 65_539), {
     maxLength: 6,
   });
@@ -28,5 +28,5 @@ test('ws receives the same messages however the frames are split, and large fram
     receiver.on('message', (message: Buffer) => received.push(message)).write(stream);
     expect(received.map((one, at) => one.equals(payloads[at]!))).toEqual(sizes.map(() => true));
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

@@ -34,6 +34,6 @@ port.on('message', (message: ToThread | ToApplier) => {
 });
 
 async function load(message: Extract<ToApplier, { op: 'load-applier' }>): Promise<void> {
-  apply = await openApplier(message, (response, transfer) => port.postMessage(response, transfer));
+  apply = await openApplier(message, (response, moved = []) => port.postMessage(response, moved));
   port.postMessage({ op: 'ready' });
 }

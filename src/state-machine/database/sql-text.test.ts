@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { operationBytes } from '../../../test/support/entries.ts';
 import { randomStatements } from '../../../test/support/random-script.ts';
@@ -51,7 +51,7 @@ describe('the first words of a statement', () => {
 describe('the end of a statement', () => {
   const split = (sql: string) => {
     const parts: string[] = [];
-    for (let at = 0; at < sql.length; ) {
+    for (let at = 0; at < sql.length;) {
       const end = endOfStatement(sql, at);
       parts.push(sql.slice(at, end).trim());
       at = end;
@@ -59,14 +59,14 @@ describe('the end of a statement', () => {
     return parts;
   };
 
-  it('is the same when it is searched in slices', () => {
+  it('is the same when it is searched in slices', async () => {
     const parts = [
       "INSERT INTO t VALUES ('a;b''', \"c;\", [d;]) -- e;\n;",
       'CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; SELECT end; END /* ; */ ;',
       ' ;; /* x; */ SELECT `y;``z`;',
       "SELECT '",
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...parts, ';', ' ', '-', "'", 'END;')),
         fc.integer({ min: 1, max: 20 }),
@@ -91,8 +91,8 @@ describe('the end of a statement', () => {
     ]);
   });
 
-  it('is found in random scripts', () => {
-    fc.assert(
+  it('is found in random scripts', async () => {
+    await fc.assert(
       fc.property(randomStatements, (statements) => {
         expect(split(statements.join(''))).toEqual(statements.map((text) => text.trim()));
       }),

@@ -1,6 +1,6 @@
 /** Locks in the state machine: mutual exclusion and log order, even when clients die. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   applyEntry,
@@ -207,13 +207,13 @@ describe('a lock', () => {
     expect(seen('job')?.slice(4)).toEqual([1, '["late"]']);
   });
 
-  it('never has two holders, and fencing tokens increase identically on all replicas', () => {
+  it('never has two holders, and fencing tokens increase identically on all replicas', async () => {
     const step = fc.record({
       after: fc.constantFrom(0, 1, 30, 60, 5000),
       restart: fc.boolean(),
       asked: fc.array(fc.tuple(fc.constantFrom(ACQUIRE, RENEW, RELEASE, HOLD), fc.nat(8))),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         machine.close();
         machine = openTestMachine();

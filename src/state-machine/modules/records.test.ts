@@ -1,6 +1,6 @@
 /** Records depend only on the log, not on a replica's history. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { VersionedMap } from '../../storage/versioned-map.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -44,8 +44,8 @@ function restored(records: ModuleRecords<Expiring>): ModuleRecords<Expiring> {
   return other;
 }
 
-test('restored and unrestored replicas agree with a naive model', () => {
-  fc.assert(
+test('restored and unrestored replicas agree with a naive model', async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 40 }), (entries) => {
       const steady = new ModuleRecords(SHAPE);
       let other = new ModuleRecords(SHAPE);
@@ -84,7 +84,7 @@ test('restored and unrestored replicas agree with a naive model', () => {
   );
 });
 
-test('an index lists the same records as a scan', () => {
+test('an index lists the same records as a scan', async () => {
   const key = fc.array(fc.constantFrom('a', 'B', '@'), { maxLength: 3 }).map((all) => all.join(''));
   const step = fc.tuple(
     key,
@@ -93,7 +93,7 @@ test('an index lists the same records as a scan', () => {
     key,
     fc.integer({ min: 1, max: 4 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 40 }), (steps) => {
       const scanned = new ModuleRecords(SHAPE);
       const indexed = new ModuleRecords({ ...SHAPE, isIndexed: true });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IdleQueue } from './idle-queue.ts';
 
@@ -10,8 +10,8 @@ const step = fc.oneof(
 );
 
 describe('IdleQueue', () => {
-  it('expires the same keys as a naive model', () => {
-    fc.assert(
+  it('expires the same keys as a naive model', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const used = new Map<number, number>();
         const queue = new IdleQueue((key) => used.get(key) ?? -Infinity);
@@ -26,7 +26,7 @@ describe('IdleQueue', () => {
           } else {
             const expected = [...used].filter(([, at]) => at <= now - 10).map(([one]) => one);
             const taken = new Set<number>();
-            for (let one = queue.takeIdle(now - 10); one !== undefined; ) {
+            for (let one = queue.takeIdle(now - 10); one !== undefined;) {
               taken.add(one);
               used.delete(one);
               one = queue.takeIdle(now - 10);

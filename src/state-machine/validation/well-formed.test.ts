@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FEATURES } from '../../features/apply.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
@@ -23,9 +23,9 @@ function refusal(check: () => void): string | null {
   }
 }
 
-it('refuses the bytes that cannot be decoded, and no others', () => {
+it('refuses the bytes that cannot be decoded, and no others', async () => {
   const change = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...operations), change, (operation, [at, byte]) => {
       const out = new ByteWriter();
       writeOperation(out, operation);

@@ -1,5 +1,5 @@
 /** The merge plan bounds the number of files, their size and the write amplification. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CHECKPOINT_DELTA_SHARE, CHECKPOINT_FAN_IN } from '../limits.ts';
 import { firstOfDue, firstToMerge } from './merge-plan.ts';
@@ -74,7 +74,7 @@ describe('the merge plan', () => {
     expect(firstOfDue([1400, 400, 101], 16)).toBeNull();
   });
 
-  it('bounds the number of files and the wasted space for any workload (property)', () => {
+  it('bounds the number of files and the wasted space for any workload (property)', async () => {
     const cut = fc.record({ first: fc.nat(1900), count: fc.integer({ min: 0, max: 100 }) });
     const mostly = fc.record({ first: fc.nat(1900), count: fc.integer({ min: 0, max: 4 }) });
     const cuts = fc.array(
@@ -83,7 +83,7 @@ describe('the merge plan', () => {
         maxLength: 300,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(cuts, (changes) => {
         const files = new Files();
         files.checkpoint(pages(0, 2000));

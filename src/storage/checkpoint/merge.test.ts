@@ -1,6 +1,6 @@
 /** Compares checkpoints with tiered merges against a simple model. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { Later, opened } from '../../../test/support/checkpoint-runs.ts';
@@ -54,10 +54,10 @@ class Kept {
 }
 
 describe('deltas merged level by level', () => {
-  it('preserve written, truncated, deleted and recreated data (property)', () => {
+  it('preserve written, truncated, deleted and recreated data (property)', async () => {
     const numRuns = ciOrCampaign(8, 25);
     let partial = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 60, maxLength: 150 }), (steps) => {
         const kept = new Kept();
         const { world } = kept;

@@ -1,5 +1,5 @@
 /** Background merges that run while checkpoints are written. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Later, opened } from '../../../test/support/checkpoint-runs.ts';
 import { expectHolds, transfer, World } from '../../../test/support/conformance/snapshot-store.ts';
@@ -80,9 +80,9 @@ const step = fc.oneof(
 );
 
 describe('background merges', () => {
-  it('preserve the data checkpointed before, during and after them (property)', () => {
+  it('preserve the data checkpointed before, during and after them (property)', async () => {
     let beside = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 60, maxLength: 120 }), (steps) => {
         begin();
         let since = 0;

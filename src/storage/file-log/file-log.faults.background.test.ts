@@ -1,7 +1,7 @@
 /**
  * The log under crashes and disk failures: acknowledged writes survive, or open throws `CORRUPT`.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { entries, write } from '../../../test/support/conformance/log-store.ts';
@@ -93,7 +93,7 @@ describe('file log under crashes', () => {
     }
   });
 
-  it('acknowledged writes survive any script, crash point and set of sectors (property)', () => {
+  it('acknowledged writes survive any script, crash point and set of sectors (property)', async () => {
     const step = fc.oneof(
       {
         weight: 5,
@@ -120,7 +120,7 @@ describe('file log under crashes', () => {
       { weight: 1, arbitrary: fc.constant({ do: 'reopen' as const }) },
       { weight: 2, arbitrary: fc.constant({ do: 'timers' as const }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(150), fc.nat(), (steps, at, seed) => {
         const { folder, run } = runWith(
           ({ number }) => (number === at ? { type: 'crash' } : null),

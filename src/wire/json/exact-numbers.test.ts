@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyText } from '../../../test/support/any-text.ts';
 import { parseJson } from '../../api/json/parse.ts';
@@ -73,8 +73,8 @@ const { json } = fc.letrec<{ json: string }>((tie) => ({
 }));
 
 describe('exact JSON', () => {
-  test('everything but numbers parses as with JSON.parse', () => {
-    fc.assert(
+  test('everything but numbers parses as with JSON.parse', async () => {
+    await fc.assert(
       fc.property(json, (text) => {
         const exact = readExactly(text);
         // Compared as strings, so that field order counts.

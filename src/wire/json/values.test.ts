@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyText } from '../../../test/support/any-text.ts';
 import { parseJson } from '../../api/json/parse.ts';
@@ -22,8 +22,8 @@ function narrow(value: SqlValue): SqlValue {
 }
 
 describe('values', () => {
-  test('values round-trip without loss', () => {
-    fc.assert(
+  test('values round-trip without loss', async () => {
+    await fc.assert(
       fc.property(sqlValue, (value) => {
         const read = readJsonValue(JSON.parse(jsonOf(value)), [], false);
         expect(read).toStrictEqual(narrow(value));
@@ -90,8 +90,8 @@ describe('values', () => {
 });
 
 describe('Base64 in $blob', () => {
-  test('encoding matches Buffer, and decoding accepts it with or without padding', () => {
-    fc.assert(
+  test('encoding matches Buffer, and decoding accepts it with or without padding', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const text = Buffer.from(bytes).toString('base64');
         expect(jsonOf(bytes)).toBe(`{"$blob":"${text}"}`);
@@ -122,8 +122,8 @@ describe('parsing', () => {
     expect(() => parse('['.repeat(5_000_000), 32)).toThrow('deeper than 32');
   });
 
-  test('depth agrees with the parsed value', () => {
-    fc.assert(
+  test('depth agrees with the parsed value', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 6 }), (value) => {
         const text = JSON.stringify(value);
         const depth = depthOf(value);

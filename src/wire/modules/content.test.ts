@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { exactJson, readContent, type ValueEncoding, writeContent } from './content.ts';
 
@@ -46,9 +46,9 @@ describe('the json encoding', () => {
     ]);
   });
 
-  test('stores and reads plain data exactly as JSON does', () => {
+  test('stores and reads plain data exactly as JSON does', async () => {
     const large = fc.double({ min: 1e15, max: 1e22, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.tuple(fc.jsonValue(), large), (value) => {
         const json = JSON.stringify(value);
         expect(writeContent(value, 'a value')).toBe(json);
@@ -77,7 +77,7 @@ describe('the structured encoding', () => {
     },
   );
 
-  test('returns any supported value, also one that looks like a tag', () => {
+  test('returns any supported value, also one that looks like a tag', async () => {
     const key = fc.constantFrom('$date', '$object', '$map', '$undefined', '$int', '__proto__', 'a');
     const anything = fc.anything({
       key,
@@ -88,7 +88,7 @@ describe('the structured encoding', () => {
       withSet: true,
       withTypedArray: true,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (value) => {
         expect(roundTrip([value], 'structured')).toEqual([value]);
       }),

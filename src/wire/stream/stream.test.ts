@@ -1,5 +1,5 @@
 /** The client protocol's bytes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { QuorliteError } from '../../util/error.ts';
 import { deriveTokenKeys, proofTranscript, tokenProof } from '../access/token-proof.ts';
@@ -54,13 +54,13 @@ function roundTrip<T>(
 }
 
 describe('frames', () => {
-  test('several frames in one message round-trip in order', () => {
+  test('several frames in one message round-trip in order', async () => {
     const frame = fc.record({
       type: fc.constantFrom(...Object.values(StreamFrame)),
       request: uint,
       body: fc.uint8Array({ maxLength: 300 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 20 }), (frames) => {
         const writer = new FrameWriter();
         for (const { type, request, body } of frames) {
@@ -106,7 +106,7 @@ describe('frames', () => {
 });
 
 describe('bodies', () => {
-  test('hello, challenge, welcome and leader round-trip', () => {
+  test('hello, challenge, welcome and leader round-trip', async () => {
     const hello = fc.record({
       oldest: uint,
       newest: uint,
@@ -136,7 +136,7 @@ describe('bodies', () => {
       leader: uint,
       members: fc.array(fc.record({ id: uint, url: text }), { maxLength: 9 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(hello, challenge, welcome, leader, (a, b, c, d) => {
         expect(roundTrip((out) => writeHello(out, a), readHello)).toEqual(a);
         expect(roundTrip((out) => writeChallenge(out, b), readChallenge)).toEqual(b);
@@ -146,7 +146,7 @@ describe('bodies', () => {
     );
   });
 
-  test('queries round-trip', () => {
+  test('queries round-trip', async () => {
     const consistency = fc.oneof(
       fc.constantFrom<StreamConsistency>('linearizable', 'session', 'stale'),
       fc.record({ maxLagMs: fc.double({ min: 0, noNaN: true }) }),
@@ -163,7 +163,7 @@ describe('bodies', () => {
       credit: uint,
     });
     const params = fc.oneof(fc.constant(undefined), fc.array(value, { maxLength: 9 }));
-    fc.assert(
+    await fc.assert(
       fc.property(query, text, params, (header, sql, given) => {
         function write(out: ByteWriter): void {
           writeQueryHeader(out, header);
@@ -191,7 +191,7 @@ describe('bodies', () => {
     expect(() => readQuery(new ByteReader(out.view()), out.length)).toThrow('outside');
   });
 
-  test('results and calls round-trip', () => {
+  test('results and calls round-trip', async () => {
     const width = fc.nat({ max: 5 });
     const result = width.chain((count) =>
       fc.record({
@@ -213,7 +213,7 @@ describe('bodies', () => {
       credit: uint,
       argument: text,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(result, call, (one, other) => {
         expect(roundTrip((out) => writeResult(out, one), readResult)).toEqual(one);
         const { method, timeoutMs, credit, argument } = other;

@@ -134,7 +134,7 @@ test('more-seeds leaves out only tests that cannot differ from CI', () => {
       test('same', () => 1);
     });
     describe.each(SEEDS)('seeded', () => { test('inner', () => 1); });`;
-  expect(testsAsInCi(source)).toEqual(['suite same']);
+  expect(testsAsInCi(source)).toEqual(['suite > same']);
   const inOptions = `describe('options', { repeats: check() }, () => {});`;
   for (const shared of [inOptions, 'beforeEach(check);', 'beforeAll(start);', 'let count = 0;'])
     expect(testsAsInCi(source + shared)).toEqual([]);

@@ -1,6 +1,6 @@
 /** Tests the console's cells: exact round trips through SQLite, typed input, links and JSON. */
 import { toBase64 } from '@exodus/bytes/base64.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import {
   type Cell,
@@ -41,9 +41,9 @@ function selected(sql: string, params: SqlValue[] = [], maxBytes?: number): Cell
 
 const texts = fc.string({ unit: fc.constantFrom(...'a7x \'"&=:?#%+\0\r\n\ufeff\ufffdé😀') });
 
-test('stored values keep their type and content', () => {
+test('stored values keep their type and content', async () => {
   const integers = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n);
-  fc.assert(
+  await fc.assert(
     fc.property(
       integers,
       fc.double({ noNaN: true }),
@@ -104,7 +104,7 @@ test.each<[string, Cell['kind'], string, Cell['kind']]>([
   expect(typedCell(declared, { kind, text: '' }, text).kind).toBe(expected);
 });
 
-test('a link along a foreign key filters by exactly the value of the key', () => {
+test('a link along a foreign key filters by exactly the value of the key', async () => {
   const cells = fc.oneof(
     texts.map((text): Cell => ({ kind: 'text', text })),
     fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map((n): Cell => ({ kind: 'integer', text: `${n}` })),
@@ -114,7 +114,7 @@ test('a link along a foreign key filters by exactly the value of the key', () =>
       { kind: 'real', text: '2.0' },
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(texts, cells, (name, cell) => {
       const column = { name, type: '' };
       const filters = filtersIn(queryOf([filterFor(column, cell)]), [column]);
@@ -124,8 +124,8 @@ test('a link along a foreign key filters by exactly the value of the key', () =>
   );
 });
 
-test('JSON is indented like JSON.stringify, and its tree keeps numbers and keys as written', () => {
-  fc.assert(
+test('JSON is indented like JSON.stringify, and its tree keeps numbers and keys as written', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.jsonValue({ maxDepth: 4 })), (value) => {
       const indented = JSON.stringify(value, null, 2);
       expect(formatJson(JSON.stringify(value), true)).toBe(indented);
@@ -140,10 +140,10 @@ test('JSON is indented like JSON.stringify, and its tree keeps numbers and keys 
   ]);
 });
 
-test('valid input becomes a literal of its type', () => {
+test('valid input becomes a literal of its type', async () => {
   const literals = { integer: /^-?\d+$/, real: /^-?\d+[.e][\de+-]+$/, blob: /^x'([\da-f]{2})*'$/ };
   const typed = fc.string({ unit: fc.constantFrom(..."0019eF.+- x'\n"), maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('integer', 'real', 'blob'), typed, (kind, text) => {
       fc.pre(validationError({ kind, text }) === '');
       expect(withLiterals([{ value: parameterOf({ kind, text }) }])).toMatch(literals[kind]);

@@ -1,7 +1,7 @@
 /**
  * Tests that the console's keyset pagination shows each row once and in order, on a real SQLite.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import {
   type Order,
@@ -73,8 +73,8 @@ const KINDS: readonly {
 ];
 
 describe('table pagination', () => {
-  test.each(KINDS)('$name: each row once, in order', ({ make, table }) => {
-    fc.assert(
+  test.each(KINDS)('$name: each row once, in order', async ({ make, table }) => {
+    await fc.assert(
       fc.property(rows, order, (content, by) => {
         run('DROP TABLE IF EXISTS "t 1"');
         run(make);

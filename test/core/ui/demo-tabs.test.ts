@@ -1,5 +1,5 @@
 /** Tests how the demo's tabs track acknowledged rows and describe their status. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { entryView } from '../../../browser-demo/src/tabs/describe-entry.ts';
 import { equality, explain, list, wipeRisk } from '../../../browser-demo/src/tabs/explain.ts';
@@ -8,8 +8,8 @@ import { addTo } from '../../../browser-demo/src/tabs/ranges.ts';
 import type { LogEntry } from '../../../src/node/contract.ts';
 
 describe('ranges of acknowledged rows', () => {
-  test('hold each number once in the fewest ranges, in any insertion order', () => {
-    fc.assert(
+  test('hold each number once in the fewest ranges, in any insertion order', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 40 })), (numbers) => {
         const ranges: [number, number][] = [];
         for (const number of numbers) addTo(ranges, number);

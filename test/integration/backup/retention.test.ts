@@ -1,6 +1,6 @@
 /** Backup retention, and detection of damaged backups. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { collect } from '../../../src/backup/async-helpers.ts';
 import { chainNames, listChains } from '../../../src/backup/format/catalog.ts';
@@ -45,7 +45,7 @@ test('the full backup needed for the oldest retained time survives an interrupte
   const { store, name, bases, all } = await history();
   const pieces = await collect(store.list(`${name}/log`));
   const remove = store.delete.bind(store);
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     let deleting: Promise<void> | undefined;
     store.delete = async (key) => {
       if ((await store.get(key)) === null) return;
@@ -144,7 +144,7 @@ test('any changed byte or truncation of an object is detected', async () => {
   const read = (bytes: Uint8Array) =>
     getObject({ get: async () => bytes } as unknown as BackupStore, 'k');
   const damage = [fc.uint8Array(), fc.nat(), fc.integer({ min: 1, max: 255 })] as const;
-  const property = fc.asyncProperty(...damage, async (body, place, bits) => {
+  const property = fc.property(...damage, async (body, place, bits) => {
     const bytes = await encodeObject('k', { index: place }, body);
     expect(await read(bytes)).toMatchObject({ header: { index: place }, body });
     const at = place % bytes.length;

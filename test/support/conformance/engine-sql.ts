@@ -1,5 +1,5 @@
 /** Statements, values and errors. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { SqlValue, Statement, Writer } from '../../../wasm/engine.ts';
 import { randomStatements } from '../random-script.ts';
@@ -191,7 +191,7 @@ export function testEngineSql(factory: EngineFactory): void {
       const script = "SELECT '🦊', 1; -- ü\n;  SELECT 'ü;' ; SELECT 3 -- end";
       const seen: SqlValue[][] = [];
       const offsets: number[] = [];
-      for (let from = 0; ; ) {
+      for (let from = 0; ;) {
         const { statement, next } = writer.prepareNext(script, from);
         if (statement === null) break;
         statement.step();
@@ -206,9 +206,9 @@ export function testEngineSql(factory: EngineFactory): void {
       ]);
     });
 
-    test('prepareNext finds the statements of random scripts', () => {
+    test('prepareNext finds the statements of random scripts', async () => {
       writer.exec('CREATE TABLE t (id INTEGER PRIMARY KEY, name)');
-      fc.assert(
+      await fc.assert(
         fc.property(randomStatements, (statements) => {
           const script = statements.join('');
           let from = 0;

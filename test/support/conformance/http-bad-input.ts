@@ -2,7 +2,7 @@
  * HTTP suite: invalid input gets a clear error with a stable code, applies nothing, and leaves the
  * node serving.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { expectProblem, type HttpCaller } from './http-support.ts';
 
@@ -98,7 +98,7 @@ function describeRequests(api: () => HttpCaller): void {
       ),
     }));
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...paths), json, async (path, body) => {
+      fc.property(fc.constantFrom(...paths), json, async (path, body) => {
         const answer = await api().post(`/v1/${path}`, body);
         expect(answer.status, JSON.stringify(answer.body)).not.toBe(500);
       }),

@@ -1,5 +1,5 @@
 /** Conformance suite for snapshot stores. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import type {
   CheckpointContent,
@@ -255,7 +255,7 @@ export function testSnapshotStore(
 
     it('holds exactly what was checkpointed, through deltas, merges, restarts and transfers (property)', async () => {
       await fc.assert(
-        fc.asyncProperty(fc.array(change, { maxLength: 60 }), async (changes) => {
+        fc.property(fc.array(change, { maxLength: 60 }), async (changes) => {
           const at = create();
           let store = opened(at);
           const world = new World();

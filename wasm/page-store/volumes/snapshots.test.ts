@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { PAGE_SIZE, type PageHasher, type Pin } from '../../page-store.ts';
@@ -65,8 +65,8 @@ test.each([
   ['cached', tinyCache],
 ])(
   'snapshots keep their pages, and retain exactly those that their volume replaced (%s)',
-  (_, open) => {
-    fc.assert(
+  async (_, open) => {
+    await fc.assert(
       fc.property(fc.array(action, { minLength: 40, maxLength: 80 }), (actions) => {
         const store = open();
         const shared = new SharedPages(store, hash);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PAGE_SIZE, type Pin } from '../../page-store.ts';
 import { createMemoryPageStore } from '../memory.ts';
@@ -39,8 +39,8 @@ const action = fc.record({
   value: fc.nat(9),
 });
 
-test('volumes with interleaved transactions, forks and pins behave like separate arrays, and leak no page', () => {
-  fc.assert(
+test('volumes with interleaved transactions, forks and pins behave like separate arrays, and leak no page', async () => {
+  await fc.assert(
     fc.property(fc.array(action, { minLength: 80, maxLength: 120 }), (actions) => {
       const store = createMemoryPageStore({ maxBytes: 2 ** 30 });
       const shared = new SharedPages(store, (page, bytes) => hashOf(page, bytes[0]!));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { operationBytes } from '../../../../test/support/entries.ts';
 import type { LogFields } from '../../../platform/logger.ts';
@@ -24,13 +24,13 @@ function auditInto(lines: LogFields[], values = true): Audit {
   });
 }
 
-test('withoutValues removes all literals and comments, even from truncated SQL', () => {
+test('withoutValues removes all literals and comments, even from truncated SQL', async () => {
   const property = fc.property(fc.string(), fc.nat(), (text, n) => {
     const open = `'${text.replaceAll("'", "''")}`;
     const sql = `SELECT "it's", a1, ${open}', ${n}.5, 0x${n.toString(16)} /* ' */ -- ${text}\n, ${open}`;
     expect(withoutValues(sql, true)).toBe(`SELECT "it's", a1, ?, ?, ? , ?`);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test('values are logged only on request, secrets never, and reads only at their level', () => {

@@ -1,5 +1,5 @@
 /** Compares Hrana's analysis of statements with SQLite's. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { all, CommandHost, limits } from '../../../../test/support/conformance/engine-support.ts';
 import { engineUnderTest } from '../../../../test/support/engine.ts';
@@ -16,7 +16,7 @@ const writer = engineUnderTest().openWriter(
 );
 const RUNS = { seed: 1, numRuns: 500 };
 
-test('arguments bind to the same parameters as in SQLite', () => {
+test('arguments bind to the same parameters as in SQLite', async () => {
   const term = fc.constantFrom(
     '?',
     '?1',
@@ -52,10 +52,10 @@ test('arguments bind to the same parameters as in SQLite', () => {
     statement.reset();
     expect([row]).toEqual(all(writer, sql, args));
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test('kindOf distinguishes reads from writes after comments and common table expressions', () => {
+test('kindOf distinguishes reads from writes after comments and common table expressions', async () => {
   writer.exec('CREATE TABLE t (a)');
   const before = fc.constantFrom('', '\n', '/* select */', '-- delete\n', ';');
   const tables = fc.subarray([
@@ -74,5 +74,5 @@ test('kindOf distinguishes reads from writes after comments and common table exp
     const sql = blank + (common.length > 0 ? `with ${common}` : '') + verb;
     expect(kindOf(sql).verb).toBe(writer.prepare(sql)!.readonly ? 'read' : 'write');
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

@@ -1,7 +1,7 @@
 /** Tests format detection, and the rows read from files that other programs wrote. */
 import { readFileSync } from 'node:fs';
 import { TextReader, Uint8ArrayWriter, ZipWriter } from '@zip.js/zip.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ImportFile, ImportOptions } from '../../../client/import-contract.ts';
 import type { QuorliteError } from '../../../util/error.ts';
@@ -377,7 +377,7 @@ describe('JSON', () => {
     });
   });
 
-  test('objects do not depend on indentation, or on where the text is split', () => {
+  test('objects do not depend on indentation, or on where the text is split', async () => {
     const objects = fc.array(fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 2 })));
     const property = fc.property(
       objects,
@@ -398,7 +398,7 @@ describe('JSON', () => {
         ).toBe(JSON.stringify(all.map((one) => Object.entries(one))));
       },
     );
-    fc.assert(property, { seed: 1, numRuns: 200 });
+    await fc.assert(property, { seed: 1, numRuns: 200 });
   });
 
   test('an array inside an object gets a note', async () => {

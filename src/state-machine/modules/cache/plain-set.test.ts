@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { QuorliteError } from '../../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
@@ -53,7 +53,7 @@ function attempt(run: () => number): number | string {
   }
 }
 
-test('the fast path of set either matches the general rule or does nothing', () => {
+test('the fast path of set either matches the general rule or does nothing', async () => {
   let taken = 0;
   const property = fc.property(fc.array(call, { maxLength: 20 }), (calls) => {
     // Durable stores have a digest of all their bytes.
@@ -71,6 +71,6 @@ test('the fast path of set either matches the general rule or does nothing', () 
       ]);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 1000 });
+  await fc.assert(property, { seed: 1, numRuns: 1000 });
   expect(taken).toBeGreaterThan(1000);
 });

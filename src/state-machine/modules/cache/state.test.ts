@@ -1,6 +1,6 @@
 /** Caches in the state machine, alone and with SQL. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ciOrCampaign } from '../../../../test/support/campaign.ts';
 import {
@@ -278,8 +278,8 @@ class Naive {
   }
 }
 
-it('matches a naive model on every replica, restarted or not', () => {
-  fc.assert(
+it('matches a naive model on every replica, restarted or not', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const steady = openTestMachine();
       raiseLevel(steady);

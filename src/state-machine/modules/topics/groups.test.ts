@@ -2,7 +2,7 @@
  * Consumer groups in the state machine: each event is leased to one consumer at a time until it is
  * acknowledged, and gaps are reported.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
   applyEntry,
@@ -133,7 +133,7 @@ it.each([
   );
 });
 
-it('every event is acknowledged exactly once and never has two leases, even on a replica that restarts', () => {
+it('every event is acknowledged exactly once and never has two leases, even on a replica that restarts', async () => {
   const asked = fc.array(fc.tuple(fc.constantFrom('publish', 'take', 'ack'), fc.nat(3)));
   const steps = fc.array(fc.tuple(fc.constantFrom(0, 60, 100), asked), { maxLength: 20 });
   const property = fc.property(steps, (entries) => {
@@ -169,7 +169,7 @@ it('every event is acknowledged exactly once and never has two leases, even on a
     done.push(...taken(elapsed + TTL_MS, 1000).map((row) => Number(row[1])));
     expect(done.sort((a, b) => a - b)).toEqual([...Array(published).keys()]);
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });
 
 it.each([

@@ -1,7 +1,7 @@
 /**
  * Topics in the state machine: every listener gets every event in log order, and gaps are reported.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   applyEntry,
@@ -164,8 +164,8 @@ interface Sent {
   readonly endsAt: number;
 }
 
-it('every replica, restarted or not, matches a naive model, and no listener misses an event silently', () => {
-  fc.assert(
+it('every replica, restarted or not, matches a naive model, and no listener misses an event silently', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const steady = openTestMachine();
       raiseLevel(steady);

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { closedLoop, percentile } from './loop.ts';
 
-test('percentile agrees with a naive count', () => {
+test('percentile agrees with a naive count', async () => {
   const share = fc.double({ min: 0.01, max: 1, noNaN: true });
   const values = fc.array(fc.integer({ min: 0, max: 50 }), { minLength: 1, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(values, share, (list, wanted) => {
       const sorted = Float64Array.from(list).sort();
       const found = percentile(sorted, wanted);

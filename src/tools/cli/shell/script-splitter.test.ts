@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LineEnds } from '../../../util/line-ends.ts';
 import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';
@@ -55,7 +55,7 @@ describe('ScriptSplitter', () => {
     expect(partsOf([...text])).toEqual(parts);
   });
 
-  test('yields the same parts however the input is chunked', () => {
+  test('yields the same parts however the input is chunked', async () => {
     const token = fc.constantFrom(
       ...[
         'SELECT',
@@ -75,7 +75,7 @@ describe('ScriptSplitter', () => {
       ],
       ...['CREATE TRIGGER t', ' END', '$a(', ')', 'é', '\ufeff'],
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(token, { maxLength: 30 }), fc.array(fc.nat(9)), (tokens, sizes) => {
         const text = tokens.join('');
         const pieces: string[] = [];

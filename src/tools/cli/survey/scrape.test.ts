@@ -1,17 +1,17 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { metricsText } from '../../../api/routes/metrics.ts';
 import { Histogram } from '../../../node/metrics/histogram.ts';
 import { sample } from '../../../node/metrics/monitor.ts';
 import { parseScrape, quantileMs, rates, total } from './scrape.ts';
 
-test('parseScrape reads back the metrics that a node writes', () => {
+test('parseScrape reads back the metrics that a node writes', async () => {
   const label = fc.string({ unit: fc.constantFrom(...'"\\\n{}=, n1') });
   const property = fc.property(label, label, fc.integer(), (a, b, value) => {
     const text = metricsText([sample('quorlite_x', a, value, { a, b })]);
     expect(parseScrape(text)).toMatchObject([{ name: 'x', labels: { a, b }, value }]);
   });
-  fc.assert(property, { seed: 42 });
+  await fc.assert(property, { seed: 42 });
 });
 
 test('rates and quantiles cover the interval between two scrapes, or since a restart', () => {

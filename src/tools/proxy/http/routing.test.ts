@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../api/app.ts';
 import { type Routing, routingOf } from './routing.ts';
@@ -20,7 +20,7 @@ test('only routes that honour idempotency keys count as keyed, and only reads co
   }
 });
 
-test('SQL cannot be mistaken for a baton or a consistency level', () => {
+test('SQL cannot be mistaken for a baton or a consistency level', async () => {
   const unit = fc.constantFrom('"baton":"7.', '"consistency":"stale"', '\\', '"', '\n', 'baton');
   const property = fc.property(fc.string({ unit }), (sql) => {
     const pipeline = JSON.stringify({ requests: [{ sql }], baton: '2.x' });
@@ -28,10 +28,10 @@ test('SQL cannot be mistaken for a baton or a consistency level', () => {
     const query = JSON.stringify({ sql, params: { consistency: 'stale' } });
     expect(route('POST', '/v1/query', query).preference).toBe('leader');
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
-test('a message counts as a read only if all of its frames are reads', () => {
+test('a message counts as a read only if all of its frames are reads', async () => {
   const stale = [17, 1, 2, 0, 0, 0, 0, 2];
   const write = [16, 2, 0, 0, 0, 0];
   expect(route('POST', '/v1/stream', Uint8Array.from(stale)).preference).toBe('copy');
@@ -42,5 +42,5 @@ test('a message counts as a read only if all of its frames are reads', () => {
       effect: 'write',
     });
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

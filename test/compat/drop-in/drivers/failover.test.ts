@@ -43,7 +43,7 @@ async function open(timeoutMs: number, size: number = 3) {
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   async function run(sql: string) {
     child.stdin.write(`${sql}\n`);
-    return JSON.parse((await lines.next()).value);
+    return JSON.parse((await lines.next()).value!);
   }
   await cluster.leader();
   for (const table of ['t', 'other'])

@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { connectSql } from '../../../../src/client/remote/sql-client.ts';
 import { createDriver } from '../../../../src/exports/sqlite3.ts';
@@ -342,7 +342,8 @@ const WITH_TRANSACTIONS: Programs = {
       id.map((n) => `INSERT OR ROLLBACK INTO t (id) VALUES (${n})`),
       id.map((n) => `DELETE FROM t WHERE id = ${n}`),
     );
-    await run.lines([...fc.sample(statement, { seed: 1, numRuns: 300 }), 'COMMIT'].join('\n'));
+    const statements = await fc.sample(statement, { seed: 1, numRuns: 300 });
+    await run.lines([...statements, 'COMMIT'].join('\n'));
   },
 };
 

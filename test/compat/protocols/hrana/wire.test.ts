@@ -2,7 +2,7 @@
  * Tests Hrana with misbehaving clients: stale batons, other versions, malformed messages and broken
  * connections.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { patientClient } from '../../../support/process-cluster.ts';
 import {
@@ -294,7 +294,7 @@ test('any value in any request field gets a response, never an internal error', 
   await ask(HELLO);
   await request({ type: 'open_stream' });
   const changes = fc.tuple(fc.integer({ min: 1, max: 44 }), fc.jsonValue({ maxDepth: 1 }));
-  for (const [place, other] of fc.sample(changes, { seed: 1, numRuns: 200 })) {
+  for (const [place, other] of await fc.sample(changes, { seed: 1, numRuns: 200 })) {
     let at = 0;
     const bad = JSON.parse(JSON.stringify(good, (_, value) => (at++ === place ? other : value)));
     expect(JSON.stringify([await pipeline(null, bad), await request(bad)])).not.toContain(
@@ -306,7 +306,10 @@ test('any value in any request field gets a response, never an internal error', 
       '|',
     ),
   );
-  for (const parts of fc.sample(fc.array(words, { maxLength: 4 }), { seed: 1, numRuns: 150 })) {
+  for (const parts of await fc.sample(fc.array(words, { maxLength: 4 }), {
+    seed: 1,
+    numRuns: 150,
+  })) {
     const sql = parts.join(' ');
     const answer = await pipeline(
       null,

@@ -1,5 +1,5 @@
 /** `connect('rqlite://…')` against our own implementation of rqlite's API, on three processes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../../../src/client/contract.ts';
 import { real } from '../../../../src/client/real.ts';
@@ -32,7 +32,7 @@ test('values round-trip', async () => {
     fc.double({ noNaN: true, noDefaultInfinity: true }).filter((one) => one !== 0),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(value, { minLength: 1 }), async (values) => {
+    fc.property(fc.array(value, { minLength: 1 }), async (values) => {
       expect((await db.queryRaw(`SELECT ${values.map(() => '?')}`, values)).rows).toEqual([values]);
     }),
     { seed: 1, numRuns: 100 },

@@ -1,5 +1,5 @@
 /** CSV, JSON and Excel files agree on names, values and notes. The tests read back what SQLite stored. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Client, ImportOptions, QuorliteError } from '../../../../src/exports/index.ts';
 import { quotedField } from '../../../../src/util/csv.ts';
@@ -112,7 +112,8 @@ test('the same table gives the same columns, rows, notes and errors in every for
   // Fifteen trials combine every mode with both decimal options.
   const numRuns = ciOrCampaign(15, 60);
   let imported = 0;
-  for (const [trial, columns] of fc.sample(table, { seed: 1, numRuns }).entries()) {
+  const tables = await fc.sample(table, { seed: 1, numRuns });
+  for (const [trial, columns] of tables.entries()) {
     const mode = ['inferred', 'types', 'existing'][trial % 3];
     const rows = [0, 1, 2, 3, 4].map((y): Value[] => [
       [String(y)],

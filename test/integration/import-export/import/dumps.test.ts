@@ -1,7 +1,7 @@
 /** Importing a dump or script gives the same database as running it in `sqlite3`. */
 import { writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../../../src/client/contract.ts';
 import { fileOfBlob } from '../../../../src/features/import-export/import/input.ts';
@@ -122,10 +122,13 @@ test('literals parse as in SQLite, wherever the input is split into chunks', asy
   );
   const blank = fc.constantFrom('', ' ', '\n', "/* ;' */", "-- ');\n");
   const row = fc.tuple(blank, literal, blank).map((parts) => `(${parts.join('')})`);
-  const statements = fc.sample(fc.tuple(blank, fc.array(row, { minLength: 1, maxLength: 2 })), {
-    seed: 1,
-    numRuns: ciOrCampaign(4000, 12_000),
-  });
+  const statements = await fc.sample(
+    fc.tuple(blank, fc.array(row, { minLength: 1, maxLength: 2 })),
+    {
+      seed: 1,
+      numRuns: ciOrCampaign(4000, 12_000),
+    },
+  );
   const script = (table: string): string =>
     `CREATE TABLE ${table} (v);\n${statements.map(([gap, rows]) => `${gap}INSERT INTO ${table} VALUES${gap}${rows}${gap};`).join('')}`;
   const { db } = await nodeWith(script('judge'));

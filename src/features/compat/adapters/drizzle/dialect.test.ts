@@ -14,7 +14,7 @@ import {
   sqliteTable,
   text,
 } from 'drizzle-orm/sqlite-core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Dialect } from './dialect.ts';
 
@@ -36,7 +36,7 @@ const PIECES: unknown[] = [
   new Param(1, { mapToDriverValue: (value) => sql`abs(${value})` }),
 ];
 
-test("nested SQL chunks compile as in Drizzle's own dialect", () => {
+test("nested SQL chunks compile as in Drizzle's own dialect", async () => {
   const [ours, theirs] = [Dialect, SQLiteAsyncDialect].map(
     (one) => new one({ casing: 'snake_case' }),
   );
@@ -50,13 +50,13 @@ test("nested SQL chunks compile as in Drizzle's own dialect", () => {
     list: fc.array(tie('piece'), { maxLength: 4 }),
     query: tie('list').map((list) => new SQL(list)),
   }));
-  for (const one of fc.sample(query, { seed: 1, numRuns: 500 })) {
+  for (const one of await fc.sample(query, { seed: 1, numRuns: 500 })) {
     const { sql, params } = theirs!.sqlToQuery(one);
     expect(ours!.sqlToQuery(one)).toEqual({ sql, params });
   }
 });
 
-test("SELECTs with any clauses compile as in Drizzle's own dialect", () => {
+test("SELECTs with any clauses compile as in Drizzle's own dialect", async () => {
   const wide = sqliteTable('wide', { someId: integer(), big: numeric({ mode: 'bigint' }) });
   const selections = [
     undefined,
@@ -95,7 +95,10 @@ test("SELECTs with any clauses compile as in Drizzle's own dialect", () => {
   const builders = [Dialect, SQLiteAsyncDialect].map(
     (one) => new QueryBuilder(new one({ casing: 'snake_case' })),
   );
-  for (const [start, fields, source, added] of fc.sample(queries, { seed: 1, numRuns: 2000 })) {
+  for (const [start, fields, source, added] of await fc.sample(queries, {
+    seed: 1,
+    numRuns: 2000,
+  })) {
     const [ours, theirs] = builders.map((builder) => {
       try {
         const from = source === 0 ? alias(wide, 'other') : wide;
@@ -112,7 +115,7 @@ test("SELECTs with any clauses compile as in Drizzle's own dialect", () => {
   }
 });
 
-test("INSERTs with every kind of default compile as in Drizzle's own dialect", () => {
+test("INSERTs with every kind of default compile as in Drizzle's own dialect", async () => {
   const filled = sqliteTable('filled', {
     plainId: integer().primaryKey(),
     zero: integer()
@@ -143,7 +146,7 @@ test("INSERTs with every kind of default compile as in Drizzle's own dialect", (
   const named = new QueryBuilder().$with('named').as(select);
   const dialects = [Dialect, SQLiteAsyncDialect].map((one) => new one({ casing: 'snake_case' }));
   const queries = fc.tuple(rows, fc.subarray(clauses), fc.nat(9));
-  for (const [values, added, kind] of fc.sample(queries, { seed: 1, numRuns: 500 })) {
+  for (const [values, added, kind] of await fc.sample(queries, { seed: 1, numRuns: 500 })) {
     const [ours, theirs] = dialects.map((dialect) => {
       const into = new SQLiteInsertBuilder(
         filled,
@@ -159,7 +162,7 @@ test("INSERTs with every kind of default compile as in Drizzle's own dialect", (
   }
 });
 
-test("UPDATEs with any clauses compile as in Drizzle's own dialect", () => {
+test("UPDATEs with any clauses compile as in Drizzle's own dialect", async () => {
   let calls = 0;
   const columns = () => ({
     plainId: integer().primaryKey(),
@@ -196,7 +199,7 @@ test("UPDATEs with any clauses compile as in Drizzle's own dialect", () => {
   const dialects = [Dialect, SQLiteAsyncDialect].map((one) => new one({ casing: 'snake_case' }));
   const targets = [plain, stamped, alias(plain, 'aliased')];
   const queries = fc.tuple(fc.nat(2), sets, fc.subarray(clauses, { maxLength: 3 }), fc.nat(9));
-  for (const [target, set, added, kind] of fc.sample(queries, { seed: 1, numRuns: 2000 })) {
+  for (const [target, set, added, kind] of await fc.sample(queries, { seed: 1, numRuns: 2000 })) {
     const [ours, theirs] = dialects.map((dialect) => {
       calls = 0;
       try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runToCompletion } from '../../../../state-machine/time-slicing.ts';
 import { groupsOf } from './groups.ts';
@@ -18,9 +18,9 @@ const awkward = fc.string({
   ),
 });
 
-test('any list is parsed or refused, and every element has a result', () => {
+test('any list is parsed or refused, and every element has a result', async () => {
   const element = fc.oneof(awkward, fc.tuple(awkward, fc.jsonValue(), fc.integer()));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(element, { maxLength: 4 }), (list) => {
       try {
         const parts = runToCompletion(readParts(list, 1000));
@@ -36,8 +36,8 @@ test('any list is parsed or refused, and every element has a result', () => {
   );
 });
 
-test('requoting preserves string literals and identifiers', () => {
-  fc.assert(
+test('requoting preserves string literals and identifiers', async () => {
+  await fc.assert(
     fc.property(awkward, (text) => {
       const [single, double] = ["'", '"'].map(
         (quote) => quote + text.replaceAll(quote, quote + quote) + quote,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { ImportOptions, ImportPreview } from '../../../../client/import-contract.ts';
 import { quotedField } from '../../../../util/csv.ts';
@@ -44,7 +44,7 @@ function records(text: string, size: number): Row[] | string {
 const noise = fc.string({ unit: fc.constantFrom(...'a ,""\r\n'), maxLength: 16 });
 const size = fc.integer({ min: 1, max: 9 });
 
-test('quoted and bare fields round-trip with any line ending', () => {
+test('quoted and bare fields round-trip with any line ending', async () => {
   const field = fc.oneof(
     fc.constantFrom<Field>('', 'a', ' 5" '),
     noise.map((quoted) => ({ quoted })),
@@ -57,14 +57,14 @@ test('quoted and bare fields round-trip with any line ending', () => {
     );
     expect(records(lines.join(''), n)).toMatchObject(rows.map((fields) => ({ fields })));
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
-test('records, lines and errors do not depend on chunk boundaries', () => {
+test('records, lines and errors do not depend on chunk boundaries', async () => {
   const property = fc.property(noise, size, (text, n) => {
     expect(records(text, n)).toEqual(records(text, 99));
   });
-  fc.assert(property, { seed: 1, numRuns: 2000 });
+  await fc.assert(property, { seed: 1, numRuns: 2000 });
 });
 
 const PLAIN = 'id,name,price\n1,Zoë €,1200.5\n2,,\n';
