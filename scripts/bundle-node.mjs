@@ -38,7 +38,6 @@ const SCRIPT_PACKAGES = [
   '@noble/hashes',
   '@zip.js/zip.js',
   'hono',
-  'lossless-json',
   're2js',
   'smol-toml',
   'ws',

@@ -25,7 +25,7 @@ export interface About {
   readonly version: string;
   /** Engine id: name/version/hash. */
   readonly engine?: string | undefined;
-  /** Such as `node 20.20.2`. */
+  /** Such as `node 26.15.1`. */
   readonly runtime?: string | undefined;
 }
 

@@ -48,7 +48,7 @@ export interface Codec {
 }
 
 export interface Platform {
-  /** Such as `node 20.20.2`. */
+  /** Such as `node 26.15.1`. */
   readonly runtime: string;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -21,10 +21,7 @@ export interface Lifecycle {
 }
 
 export function createLifecycle(service: NodeService, hooks: ShutdownHooks): Lifecycle {
-  let settle: (failure: QuorliteError | null) => void = () => {};
-  const stopped = new Promise<QuorliteError | null>((resolve) => {
-    settle = resolve;
-  });
+  const { promise: stopped, resolve: settle } = Promise.withResolvers<QuorliteError | null>();
   service.whenFailed?.(settle);
   let stopping: Promise<void> | null = null;
   async function stop(): Promise<void> {

@@ -85,7 +85,7 @@ describe('long strings', () => {
       },
     });
     expectSame();
-    expect(decoded).toBe(16);
+    expect(decoded).toBe(2);
     const marked = written((out) => out.text(`\ufeff${'é'.repeat(20_000)}`)).bytes;
     expect(new ByteReader(marked).text()).toHaveLength(20_000);
     expect(new ByteReader(marked).wholeText()).toHaveLength(20_001);

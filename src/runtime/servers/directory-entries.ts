@@ -72,8 +72,8 @@ export function renameEntryAsync(from: string, to: string): Promise<void> {
 }
 
 /**
- * Removes a file, a link or a directory tree, if it exists. It replaces `rmSync`, which silently
- * skips non-ASCII paths in some versions of Node.js 24 on Windows.
+ * Removes a file, a link or a directory tree, if it exists. Unlike a retry of `rmSync`, each busy entry gets its own
+ * attempts.
  */
 export function removeEntry(path: string): void {
   const stats = lstatSync(path, { throwIfNoEntry: false });

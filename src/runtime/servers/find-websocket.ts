@@ -24,7 +24,7 @@ export function directWebSocket(): WebSocketConstructor {
 
 function chooseWebSocket(usesProxy: boolean, protocols: string[]): WebSocketConstructor {
   const isNative = usesProxy || process.versions.bun !== undefined;
-  const Base = (isNative && globalThis.WebSocket) || WebSocket;
+  const Base = isNative ? globalThis.WebSocket : WebSocket;
   return managedWebSocket((url) => new Base(url, protocols) as WebSocket);
 }
 

@@ -32,8 +32,8 @@ import { openSync, readFileSync, readlinkSync } from './unhooked-fs.ts';
 const FLOCK_CONFLICT = 1;
 
 /**
- * Length of the abstract socket's name after its leading zero. Node 20 pads names to the kernel's 108 bytes, while newer
- * versions and Deno do not, so only a full-length name is the same for all. Bun allows one byte less.
+ * Length of the abstract socket's name after its leading zero. Release 0.7 may run on Node.js 20, which pads names to the
+ * kernel's 108 bytes, so only a full-length name is the same for all. Bun allows one byte less.
  */
 const NAME_CHARS = 'bun' in process.versions ? 106 : 107;
 

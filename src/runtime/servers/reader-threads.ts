@@ -15,10 +15,7 @@ import { blockingCall, trackBusyThread } from './blocking-calls.ts';
 import { trackClosing } from './closing.ts';
 import { newScratchPlace, removeScratch } from './thread-scratch.ts';
 
-/**
- * Returns undefined if the runtime cannot run the entry module, such as TypeScript source on Node
- * 20.
- */
+/** Returns undefined if the entry module is missing. */
 export async function openNodeThreads(): Promise<ReaderThreads | undefined> {
   const entry = await findEntry();
   return entry === null ? undefined : createNodeThreads(entry);
@@ -48,7 +45,7 @@ export function withScratch(
 
 async function findEntry(): Promise<URL | null> {
   const beside = entryBeside();
-  if (beside === null || exists(beside)) return beside;
+  if (exists(beside)) return beside;
   // A single-file bundle has the module embedded.
   const { embeddedFile } = await import('./embedded-files.ts');
   const text = embeddedFile('reader-thread.js');
@@ -67,12 +64,9 @@ function exists(file: URL): boolean {
 }
 
 /** The entry module is next to this one, both in the source tree and in the build. */
-function entryBeside(): URL | null {
+function entryBeside(): URL {
   if (!import.meta.url.endsWith('.ts')) return new URL('./reader-thread.js', import.meta.url);
-  const { typescript } = process.features as { readonly typescript?: unknown };
-  const { deno, bun } = process.versions;
-  const runsSources = Boolean(typescript) || deno !== undefined || bun !== undefined;
-  return runsSources ? new URL('./reader-thread.ts', import.meta.url) : null;
+  return new URL('./reader-thread.ts', import.meta.url);
 }
 
 /**

@@ -4,7 +4,7 @@ import { isPermitted } from '../../util/permissions.ts';
 
 /** The runtime evaluates the text as CommonJS or as a module, depending on its flags. */
 const PRELUDE = `
-const load = process.getBuiltinModule ?? require;
+const load = process.getBuiltinModule;
 const fs = load('node:fs');
 const { parentPort, workerData } = load('node:worker_threads');`;
 

@@ -193,9 +193,7 @@ async function readDefinition(file: string): Promise<SharingDefinition> {
     const isUnknownType = (error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION';
     throw new UsageError(
       `${file} cannot be loaded: ${reasonOf(error)}`,
-      isUnknownType
-        ? 'use a .json or .js file; TypeScript needs Node.js 22.18, Deno or Bun'
-        : undefined,
+      isUnknownType ? 'use a .json, .js or .ts file' : undefined,
     );
   }
   if (isObject(found)) return found as unknown as SharingDefinition;

@@ -66,7 +66,7 @@ export function pad(text: string, width: number, align: 'left' | 'right' = 'left
 
 /**
  * Returns the number of terminal columns that `text` occupies. It caches the width of each cluster,
- * because `stringWidth` is slow on non-ASCII strings, and on Node.js 20 quadratic in their length.
+ * because `stringWidth` is slow on non-ASCII strings.
  */
 export function displayWidth(text: string): number {
   if (PRINTABLE_ASCII.test(text)) return text.length;

@@ -165,8 +165,8 @@ export class MirrorDescriptor implements Descriptor {
     if (renewal !== null) yield* waitFor({ block: () => {}, promise: () => renewal });
     this.#needsRenewal ||= renews;
     if (this.#needsRenewal) {
-      let finish = (): void => {};
-      const own = (this.#renewal = new Promise((done) => (finish = done)));
+      const { promise: own, resolve: finish } = Promise.withResolvers<void>();
+      this.#renewal = own;
       try {
         // The update can then be made in place.
         if (!this.#current.isShared && this.#path !== null) this.#current.allowUpdates();

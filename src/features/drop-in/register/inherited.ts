@@ -38,6 +38,10 @@ function loadPreload(): typeof import('./install.ts') | null {
 }
 
 function install(parent: Inheritance, directory: string | null): void {
+  if (!('Bun' in globalThis || 'registerHooks' in Module)) {
+    reportDrivers(`runs on Node.js ${process.version}, which is too old`, parent);
+    return;
+  }
   const preload = loadPreload();
   if (preload !== null) preload.install(parent, directory);
   else reportDrivers(`runs on Node.js ${process.version} without require() of ES modules`, parent);

@@ -1,6 +1,7 @@
 /** Makes `import` and `require` of a SQLite driver load Quorlite's, whether or not the original is installed. */
 import Module, { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { QuorliteError } from '../../../util/error.ts';
 import { isLoadingOriginal } from './originals.ts';
 import { fileIn, guardOpens, guardStatements, refuseDeclared } from './unreplaced.ts';
 import { reportAddons, reportBypass, warnOnce } from './warnings.ts';
@@ -47,18 +48,16 @@ interface Hooks {
   readonly resolve: Resolve;
 }
 
-/** Parts of `node:module` that Node.js 20 lacks or does not document. */
+/** Parts of `node:module` for hooks, and the undocumented ones behind `require`. */
 interface Loader {
-  registerHooks?(hooks: Hooks): { deregister(): void };
+  registerHooks(hooks: Hooks): { deregister(): void };
   _load(specifier: string, ...rest: unknown[]): unknown;
   _resolveFilename(specifier: string, ...rest: unknown[]): string;
   _cache: Record<string, { exports: unknown; loaded: boolean } | undefined>;
 }
 
-/** The classes of `bun:sqlite` and `node:sqlite`. Node.js has `location` from version 22.16. */
-interface BuiltinDrivers {
+interface BunSqlite {
   readonly Database: { readonly prototype: { readonly filename: string } };
-  readonly DatabaseSync: { readonly prototype: { location?(): string | null } };
 }
 
 interface BunPlugins {
@@ -87,10 +86,10 @@ export function replaceModules(): void {
     guardBunSqlite();
     addBunPlugin(bun, paths, load);
   } else {
+    requireHooks();
     guardEarlierLoads(loader, paths);
     if (!('Deno' in globalThis)) patchRequire(loader, paths);
-    if (loader.registerHooks !== undefined) addHook(loader, paths);
-    else patchOlderNode(loader, paths);
+    addHook(loader, paths);
   }
   reportAddons(guardDriver);
   guardDenoKv();
@@ -98,6 +97,13 @@ export function replaceModules(): void {
   const { getBuiltinModule } = process;
   process.getBuiltinModule = (name: string) =>
     isBuiltin(name) && paths.has(name) ? load(paths.get(name)!) : getBuiltinModule(name);
+}
+
+function requireHooks(): void {
+  if ('registerHooks' in Module) return;
+  throw new QuorliteError('NOT_SUPPORTED', 'this runtime is too old for quorlite/register', {
+    hint: 'use Node.js 26, Deno 2.9, Bun 1.4 or later',
+  });
 }
 
 function isBuiltin(name: string): boolean {
@@ -133,11 +139,11 @@ function guardEarlierLoads(loader: Loader, paths: Paths): void {
   for (const [path, module] of modules)
     if (/sql.*\.node$/.test(path)) guardOpens(driver, module!.exports, remedy);
   if (!hasBuiltin) return;
-  const { DatabaseSync } = process.getBuiltinModule('node:sqlite') as BuiltinDrivers;
-  guardStatements(DatabaseSync, (db) => refuseDeclared(driver, db.location?.(), remedy));
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
+  guardStatements(DatabaseSync, (db) => refuseDeclared(driver, db.location(), remedy));
 }
 
-/** Also needed beside hooks, which cannot redirect `require('node:sqlite')` in Node.js 22.21 and 24.10. */
+/** Needed beside the hook, which only resolves names and has no access to a module's exports. */
 function patchRequire(loader: Loader, paths: Paths): void {
   const { _load: original } = loader;
   loader._load = function (specifier, ...rest) {
@@ -151,7 +157,6 @@ function patchRequire(loader: Loader, paths: Paths): void {
   };
 }
 
-/** Node.js 22.15 and later, and Deno. */
 function addHook(loader: Loader, paths: Paths): void {
   const hooks: Hooks = {
     resolve(specifier, context, next) {
@@ -169,7 +174,7 @@ function addHook(loader: Loader, paths: Paths): void {
   if ('Deno' in globalThis) {
     hookOnlyImports(loader, hooks);
     patchResolution(loader, paths);
-  } else loader.registerHooks!(hooks);
+  } else loader.registerHooks(hooks);
 }
 
 /**
@@ -178,7 +183,7 @@ function addHook(loader: Loader, paths: Paths): void {
  */
 function hookOnlyImports(loader: Loader, hooks: Hooks): void {
   const { _resolveFilename: original } = loader;
-  let registration: { deregister(): void } | null = loader.registerHooks!(hooks);
+  let registration: { deregister(): void } | null = loader.registerHooks(hooks);
   loader._resolveFilename = function (...args) {
     // Another hook resolves a name by calling this function again.
     if (registration === null) return original.apply(this, args);
@@ -189,12 +194,12 @@ function hookOnlyImports(loader: Loader, hooks: Hooks): void {
       guardUnreplaced(path);
       return path;
     } finally {
-      registration = loader.registerHooks!(hooks);
+      registration = loader.registerHooks(hooks);
     }
   };
 }
 
-/** Redirects `require` where no hook does. */
+/** Redirects `require` on Deno, where the hook applies only to imports. */
 function patchResolution(loader: Loader, paths: Paths): void {
   const { _resolveFilename: original } = loader;
   loader._resolveFilename = function (specifier, ...rest) {
@@ -203,22 +208,9 @@ function patchResolution(loader: Loader, paths: Paths): void {
   };
 }
 
-/** Here, hooks run in another thread and do not apply to `require`. */
-function patchOlderNode(loader: Loader, paths: Paths): void {
-  patchResolution(loader, paths);
-  const urls = [...paths].map(([name, path]) => [name, pathToFileURL(path).href]);
-  const hooks = `const urls = new Map(${JSON.stringify(urls)});
-    const urlFor = (specifier) => urls.get(${SPECIFIER}.exec(specifier)?.slice(1).join(''));
-    export async function resolve(specifier, context, next) {
-      const resolved = await next(urlFor(specifier) ?? specifier, context);
-      return urlFor(resolved.url) ? next(urlFor(resolved.url), context) : resolved;
-    }`;
-  Module.register(`data:text/javascript,${encodeURIComponent(hooks)}`);
-}
-
 /** `Bun.SQL` uses the built-in driver without importing it. */
 function guardBunSqlite(): void {
-  const { Database } = process.getBuiltinModule('bun:sqlite') as BuiltinDrivers;
+  const { Database } = process.getBuiltinModule('bun:sqlite') as BunSqlite;
   guardStatements(Database, ({ filename }) => {
     refuseDeclared('Bun.SQL', filename);
     if (fileIn(filename) !== null) reportBypass("Bun's own SQLite, which Bun.SQL uses,");

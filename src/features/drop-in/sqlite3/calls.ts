@@ -71,10 +71,8 @@ export class Calls {
     const closed = this.session ? 'Database handle is closed' : 'Database is closed';
     const { isExclusive = false, overlaps = false, overtakes = false } = request;
     // A continuation runs in the asynchronous context in which it was attached: here, the caller's.
-    let start: () => void;
-    const finished = new Promise<void>((resolve) => (start = resolve)).then(() =>
-      this.#run(request, origin, closed),
-    );
+    const { promise: started, resolve: start } = Promise.withResolvers<void>();
+    const finished = started.then(() => this.#run(request, origin, closed));
     function run(): Promise<void> {
       start();
       return finished;

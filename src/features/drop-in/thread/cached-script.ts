@@ -2,12 +2,11 @@
  * Runs a script with V8's code cache, which saves parsing it and compiling the functions that a start calls.
  *
  * The cache is a file beside the script, so only someone who can replace the script can replace the cache. Node.js's own
- * compile cache is not used: Node.js 20 lacks it, and it omits the functions that V8 compiles at their first call.
+ * compile cache is not used, because it omits the functions that V8 compiles at their first call.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { Script } from 'node:vm';
-// Older runtimes lack `crc32`, and a named import would fail there.
-import zlib from 'node:zlib';
+import { crc32 } from 'node:zlib';
 import { removeEntry, renameEntry } from '../../../runtime/servers/directory-entries.ts';
 import { variable } from '../../../runtime/servers/system.ts';
 
@@ -27,7 +26,7 @@ export function runCachedScript(path: string): CachedScript {
   // With other flags, V8 rejects the cache, and it is replaced.
   const cachePath = `${path}.${process.version}-${process.arch}.cache`;
   // V8 checks only the length of the source, and crashes on a damaged cache.
-  const seed = zlib.crc32(source);
+  const seed = crc32(source);
   const cachedData = isEnabled ? readCache(cachePath, seed) : undefined;
   const script = new Script(source.toString('latin1'), { filename: path, cachedData });
   const isDue = isEnabled && script.cachedDataRejected !== false;
@@ -41,7 +40,7 @@ function readCache(path: string, seed: number): Buffer | undefined {
   try {
     const file = readFileSync(path);
     const data = file.subarray(0, -CHECKSUM_BYTES);
-    return file.readUInt32LE(data.length) === zlib.crc32(data, seed) ? data : undefined;
+    return file.readUInt32LE(data.length) === crc32(data, seed) ? data : undefined;
   } catch {
     return undefined;
   }
@@ -55,7 +54,7 @@ function writeCache(path: string, seed: number, script: Script): void {
     try {
       const data = script.createCachedData();
       const checksum = Buffer.alloc(CHECKSUM_BYTES);
-      checksum.writeUInt32LE(zlib.crc32(data, seed));
+      checksum.writeUInt32LE(crc32(data, seed));
       writeFileSync(temporary, Buffer.concat([data, checksum]));
       renameEntry(temporary, path);
     } finally {

@@ -11,7 +11,7 @@ const PRELOAD =
 /** Yarn's Plug'n'Play resolves packages through preloaded modules. */
 const RESOLVER = /\.pnp\.(c?js|loader\.mjs)"?$/;
 /** The command-line options that the worker needs. It rejects those that concern the whole process. */
-const INHERITED = /^--(experimental-(strip|transform)-types|no-warnings|disable-warning=.*)$/;
+const INHERITED = /^--(experimental-strip-types|no-warnings|disable-warning=.*)$/;
 
 /** Throws `NOT_READY` if the entry module is missing. */
 export function startWorker(data: WorkerData): Worker {

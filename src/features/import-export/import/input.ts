@@ -40,8 +40,8 @@ export class Inputs {
   }
 
   /**
-   * Node.js 20 ignores everything from a zero byte after a gzip member, and no `DecompressionStream` reports where it
-   * stopped. It has read all data exactly if it notices damage to the last byte that is not padding.
+   * With an old compatibility date, workerd ignores everything after a gzip member, and no `DecompressionStream`
+   * reports where it stopped. It has read all data exactly if it notices damage to the last byte that is not padding.
    */
   async #refuseTrailingData(file: ImportFile): Promise<void> {
     let isDamageSent = false;

@@ -17,30 +17,20 @@ const PEER_TIMEOUT_MS = 2000;
 /** `Date` headers have a resolution of one second, so a smaller skew is not significant. */
 const SKEW_MS = 2500;
 
-/** The oldest Node.js version that still receives upstream support. */
-const NODE_SUPPORTED = 22;
-
 /** Memory that a node needs apart from the database: two engine instances at their limits. */
 const MEMORY_MIN = 768 * 1024 * 1024;
 
 /** 2024-01-01. An earlier time means that the clock was never set. */
 const CLOCK_MIN = 1_704_067_200_000;
 
-export function checkRuntime(version: string = process.versions.node): Finding {
-  const detail = `Node.js ${version}, ${process.platform} ${process.arch}`;
+export function checkRuntime(): Finding {
+  const detail = `Node.js ${process.versions.node}, ${process.platform} ${process.arch}`;
   try {
-    requireNode(version);
+    requireNode();
   } catch (error) {
     return finding('runtime', 'fail', detail, (error as QuorliteError).hint);
   }
-  return Number.parseInt(version, 10) >= NODE_SUPPORTED
-    ? finding('runtime', 'ok', detail)
-    : finding(
-        'runtime',
-        'warn',
-        `${detail}: works, but no longer receives security fixes`,
-        'use Node.js 22+',
-      );
+  return finding('runtime', 'ok', detail);
 }
 
 export function checkMemory(): Finding {

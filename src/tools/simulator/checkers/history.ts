@@ -56,18 +56,3 @@ export function describeCall(call: Call<unknown, unknown>): string {
   const result = ending === 'ok' && output !== undefined ? JSON.stringify(output) : ending;
   return `[${begunAt}..${endedAt === Infinity ? '' : endedAt}] ${JSON.stringify(input)} -> ${result}`;
 }
-
-/** Preserves the order of `items` within each group. */
-export function groupBy<Key, Item>(
-  items: Iterable<Item>,
-  keyOf: (item: Item) => Key,
-): Map<Key, Item[]> {
-  const groups = new Map<Key, Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group) group.push(item);
-    else groups.set(key, [item]);
-  }
-  return groups;
-}

@@ -2,7 +2,7 @@
  * A linearizability checker: the search of Wing and Gong with Lowe's memoization, run per key. A
  * call with an unknown outcome is linearized only where the next call needs it.
  */
-import { type Call, describeCall, GOOD, groupBy, type Verdict } from './history.ts';
+import { type Call, describeCall, GOOD, type Verdict } from './history.ts';
 
 /** Budget of model steps per key: a few seconds, and at worst a few hundred megabytes. */
 const MAX_STEPS = 5_000_000;
@@ -29,7 +29,7 @@ export function checkLinearizable<State extends number | string, Input, Output>(
   maxSteps: number = MAX_STEPS,
 ): Verdict {
   let worst = GOOD;
-  for (const ofKey of groupBy(calls, ({ input }) => model.keyOf(input)).values()) {
+  for (const ofKey of Map.groupBy(calls, ({ input }) => model.keyOf(input)).values()) {
     const verdict = new Search(model, ofKey).run(maxSteps);
     if (verdict.status === 'bad') return verdict;
     if (verdict.status === 'undecided') worst = verdict;
@@ -73,7 +73,7 @@ class Search<State extends number | string, Input, Output> {
     const unknown = sorted
       .filter(({ ending }) => ending === 'unknown')
       .map((call, at) => ({ call, bit: 1n << BigInt(at) }));
-    this.#unknown = [...groupBy(unknown, ({ call }) => JSON.stringify(call.input)).values()];
+    this.#unknown = [...Map.groupBy(unknown, ({ call }) => JSON.stringify(call.input)).values()];
   }
 
   run(maxSteps: number): Verdict {

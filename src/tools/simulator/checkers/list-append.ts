@@ -4,7 +4,7 @@
  * Alvaro, "Elle", 2020). A history is valid if the reads agree on that order, and transaction
  * dependencies form no cycle with real time.
  */
-import { type Call, describeCall, GOOD, groupBy, type Verdict } from './history.ts';
+import { type Call, describeCall, GOOD, type Verdict } from './history.ts';
 
 /**
  * An append of a value that is unique for `key`, or a read. A read has its `list` only in a
@@ -64,15 +64,17 @@ export function checkListAppend(transactions: readonly ListTransaction[]): Verdi
 }
 
 function listHistories(transactions: readonly ListTransaction[]): ListHistory[] {
-  return [...groupBy(transactions.flatMap(accessesOf), ({ key }) => key)].map(([key, accesses]) => {
-    const appends = accesses.filter((access) => 'value' in access);
-    const reads = accesses.filter((access) => 'list' in access);
-    const order = reads.reduce<readonly number[]>(
-      (longest, { list }) => (list.length > longest.length ? list : longest),
-      [],
-    );
-    return { key, appends: new Map(appends.map((one) => [one.value, one])), reads, order };
-  });
+  return [...Map.groupBy(transactions.flatMap(accessesOf), ({ key }) => key)].map(
+    ([key, accesses]) => {
+      const appends = accesses.filter((access) => 'value' in access);
+      const reads = accesses.filter((access) => 'list' in access);
+      const order = reads.reduce<readonly number[]>(
+        (longest, { list }) => (list.length > longest.length ? list : longest),
+        [],
+      );
+      return { key, appends: new Map(appends.map((one) => [one.value, one])), reads, order };
+    },
+  );
 }
 
 function accessesOf(by: ListTransaction): (Append | Read)[] {
