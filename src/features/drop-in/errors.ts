@@ -26,7 +26,7 @@ const EQUIVALENTS: { readonly [code in ErrorCode]?: CodeName } = {
 
 /** V8's errors when it cannot reserve the gigabytes of address space that each WebAssembly memory takes. */
 const NO_ADDRESS_SPACE = /Cannot allocate Wasm memory|WebAssembly\.Memory\(\): could not allocate/;
-const ADDRESS_SPACE_HINT =
+export const ADDRESS_SPACE_HINT =
   'if the address space is limited, raise ulimit -v, or start Node.js with --disable-wasm-trap-handler';
 
 export function isClusterError(error: unknown): error is QuorliteError {

@@ -1,5 +1,5 @@
 /** Facts about the machine and the environment. On Deno each needs a permission, and none of these functions prompts for it. */
-import { statfsSync } from 'node:fs';
+import { readFileSync, statfsSync } from 'node:fs';
 import { constants, homedir, hostname, tmpdir, totalmem } from 'node:os';
 import { isPermitted, requirePermission } from '../../util/permissions.ts';
 import { blockingCall } from './blocking-calls.ts';
@@ -19,6 +19,17 @@ export function mayBeRoot(): boolean {
 /** In bytes; null if unknown. */
 export function machineMemory(): number | null {
   return ifAvailable('systemMemoryInfo', totalmem);
+}
+
+/** Whether `ulimit -v` is set on Linux; false if unknown. */
+export function hasAddressSpaceLimit(): boolean {
+  // Deno opens `/proc` only with all permissions.
+  if (process.platform !== 'linux' || 'Deno' in globalThis) return false;
+  try {
+    return /^Max address space\s+\d/m.test(readFileSync('/proc/self/limits', 'latin1'));
+  } catch {
+    return false;
+  }
 }
 
 /** The free and total bytes of the file system at `path`; null if unknown. */

@@ -9,8 +9,10 @@ import {
   receiveMessageOnPort,
   type Worker,
 } from 'node:worker_threads';
+import { hasAddressSpaceLimit } from '../../../runtime/servers/system.ts';
 import { VERSION } from '../../../runtime/version.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
+import { ADDRESS_SPACE_HINT } from '../errors.ts';
 import { driversBuild } from '../package-files.ts';
 import { settingsIn } from '../program.ts';
 import type { Pending } from '../task.ts';
@@ -140,7 +142,7 @@ export class Link {
         return converted as T;
       };
     });
-    for (let waitedMs = 0; waitedMs < maxMs; ) {
+    for (let waitedMs = 0; waitedMs < maxMs;) {
       const seen = Atomics.load(this.#words, LINK.responses);
       this.#receive();
       if (result !== undefined) return result();
@@ -197,7 +199,10 @@ export class Link {
 
   #stopped(reason: string): void {
     this.#receive();
-    this.#fail(new QuorliteError('STORAGE_FAILED', `the worker thread has stopped: ${reason}`));
+    // Node.js terminates a worker that cannot reserve a WebAssembly memory, before the worker can report it.
+    const hint = hasAddressSpaceLimit() ? ADDRESS_SPACE_HINT : undefined;
+    const message = `the worker thread has stopped: ${reason}`;
+    this.#fail(new QuorliteError('STORAGE_FAILED', message, { hint }));
   }
 
   #fail(error: QuorliteError): void {
