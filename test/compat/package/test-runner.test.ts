@@ -66,7 +66,13 @@ test('a run reports the failures of every queue, and its durations can be record
     'src/d.slow.test.ts': 'test("dies", () => process.kill(process.pid, "SIGKILL"));',
     'test/durations.json': '{ "src/b.background.test.ts": 777, "src/deleted.test.ts": 1 }',
   });
-  const { stdout } = run(root, 'scripts/test.mjs', 'integration', 'runtimes', '--built');
+  const { stdout } = run(
+    root,
+    'scripts/test.mjs',
+    'integration',
+    'test/runtimes/c.test.ts',
+    '--built',
+  );
   expect(stdout).toContain('FAILED src/b.background.test.ts: fails\nAssertionError');
   expect(stdout).toContain('test/runtimes/c.test.ts: setup or cleanup\n    cannot load');
   expect(stdout).toContain('src/d.slow.test.ts: the file did not run');

@@ -27,7 +27,8 @@ export function backup(
   options?: BackupOptions,
 ): Promise<number> {
   const handle = handles.get(sourceDb);
-  if (handle === undefined) throw invalidType('The "sourceDb" argument must be an object.');
+  if (handle === undefined)
+    throw invalidType('The "sourceDb" argument must be an instance of Database.');
   const connection = handle.open;
   const destination = fileOf(pathOf(path));
   const option = optionReader(options);

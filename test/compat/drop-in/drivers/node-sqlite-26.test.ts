@@ -1,4 +1,4 @@
-/** What `node:sqlite` has gained since Node.js 24, which the differential tests use. The values are those of Node.js 26.15. */
+/** The newest methods of `node:sqlite`, which the differential tests do not call. The values are those of Node.js 26.15. */
 import { expect, test } from 'vitest';
 import { Database, Statement } from '../../../../src/exports/node-sqlite.ts';
 

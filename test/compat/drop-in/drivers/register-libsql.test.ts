@@ -83,7 +83,7 @@ function run(
   cwd: string,
   env: NodeJS.ProcessEnv = {},
 ): Promise<{ stdout: string; stderr: string }> {
-  const flag = runtime.name.startsWith('node') ? '--import' : '--preload';
+  const flag = runtime.name === 'node' ? '--import' : '--preload';
   const [command, ...args] = [
     ...runtime.command,
     flag,
@@ -111,7 +111,7 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
   test('a file reaches the cluster, and a remote URL its own server', options, async () => {
     const ways = ['require libsql', 'require libsql/promise'];
     if (runtime.name === 'deno') ways.push('npm:libsql@0.5', 'npm:libsql@0.5/promise');
-    if (runtime.name.startsWith('node')) {
+    if (runtime.name === 'node') {
       const hashed = 'libsql-0123456789abcdef';
       ways.push(
         hashed,

@@ -53,7 +53,7 @@ function project(files: Record<string, string>): string {
 }
 
 function preload({ name }: ServerRuntime): string[] {
-  return [name.startsWith('node') ? '--import' : '--preload', REGISTER];
+  return [name === 'node' ? '--import' : '--preload', REGISTER];
 }
 
 async function run(
@@ -74,7 +74,7 @@ async function run(
 
 describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
   const options = { timeout, skip: runtime.missing !== '' };
-  const isNode = runtime.name.startsWith('node');
+  const isNode = runtime.name === 'node';
 
   test('replaces a driver under its other names', options, async () => {
     const names = ['better-sqlite3/linux-x64'];

@@ -230,21 +230,6 @@ const WITHOUT_TRANSACTIONS: Programs = {
     );
     log.push(Object.fromEntries(constants.map((key) => [key, sqlite3[key]])));
   },
-  async 'callbacks run in the context of their call'({ db, log }) {
-    const storage = new AsyncLocalStorage<string>();
-    const contextOf = (method: string, ...args: unknown[]): Promise<unknown> =>
-      storage.run(
-        method,
-        () => new Promise((done) => db[method](...args, () => done(storage.getStore()))),
-      );
-    const calls = [
-      contextOf('get', 'SELECT 1'),
-      contextOf('exec', 'SELECT 2'),
-      contextOf('all', 'SELECT 3'),
-    ];
-    const contexts = await Promise.all(calls);
-    log.push(contexts[0], contexts[2]);
-  },
   async 'a callback overtakes exec and close'(run) {
     const { db } = run;
     const other = new run.sqlite3.Database(run.name);
@@ -565,6 +550,25 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     if (!expected.has(name)) expected.set(name, await logOf(real, name));
     expect(await logOf(built, name, 'cluster')).toEqual(expected.get(name));
   });
+
+  // The original loses the context, so it is no reference here.
+  test.each(['HTTP', 'connectSql', 'file name'])(
+    '%s: callbacks run in the context of their call',
+    async (kind) => {
+      const sqlite3: Any = kind === 'file name' ? built : createDriver(clients[kind]!);
+      const db = new sqlite3.Database(join(folder, 'cluster', 'context.db'));
+      const storage = new AsyncLocalStorage<string>();
+      const methods = ['get', 'exec', 'all'];
+      const contexts = methods.map((method) =>
+        storage.run(
+          method,
+          () => new Promise((done) => db[method]('SELECT 1', () => done(storage.getStore()))),
+        ),
+      );
+      expect(await Promise.all(contexts)).toEqual(methods);
+      await new Promise((done) => db.close(done));
+    },
+  );
 
   test("Sequelize's PRAGMA for a password is refused", async () => {
     const errorOf = async (sqlite3: Any, directory = '.'): Promise<unknown> => {
