@@ -1,16 +1,12 @@
 /** Runs a Worker of this folder in Miniflare, and measures and profiles its CPU time. */
 import { on, once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { build } from 'esbuild';
 import WebSocket from 'ws';
-
-const { Miniflare } = createRequire(new URL('../../test/runtimes/package.json', import.meta.url))(
-  'miniflare',
-);
+import { startMiniflare } from '../../test/support/miniflare.ts';
 
 /** workerd is idle if it uses at most `IDLE_MS` in a period. A node checks for due checkpoints twice a second. */
 const PERIOD_MS = 600;
@@ -35,9 +31,7 @@ export async function withMiniflare(entry, { isProfiled, bindings }, work) {
     logLevel: 'error',
   });
   const wasm = readdirSync(folder).filter((name) => name.endsWith('.wasm'));
-  const miniflare = new Miniflare({
-    cf: false,
-    host: '127.0.0.1',
+  const miniflare = startMiniflare({
     ...(isProfiled && { inspectorPort: 0 }),
     // Bypasses Miniflare's own entry Worker.
     unsafeDirectSockets: [{ host: '127.0.0.1' }],
@@ -49,12 +43,11 @@ export async function withMiniflare(entry, { isProfiled, bindings }, work) {
     ],
     bindings: { QUORLITE_LOG: 'error', QUORLITE_SECRET_API: TOKEN, ...bindings },
     d1Databases: ['D1'],
-    d1Persist: join(folder, 'd1'),
     durableObjects: {
       QUORLITE: { className: 'Database', useSQLite: true, unsafePreventEviction: true },
       NATIVE: { className: 'Native', useSQLite: true, unsafePreventEviction: true },
     },
-    durableObjectsPersist: join(folder, 'objects'),
+    resourcePersistencePath: join(folder, 'objects'),
   });
   try {
     await miniflare.ready;
@@ -76,7 +69,7 @@ function workerdState() {
 
 /** Waits until workerd is idle, and returns its CPU time up to then. */
 async function settledCpuMs() {
-  for (let before = workerdState(); ; ) {
+  for (let before = workerdState(); ;) {
     await sleep(PERIOD_MS);
     const now = workerdState();
     const isIdle = before.isSleeping && now.isSleeping && now.cpuMs - before.cpuMs < IDLE_MS;

@@ -1,10 +1,10 @@
 /** Runs a Worker through miniflare, which is what `wrangler dev` runs: on one port and one disk, from start to start. */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
+import { type Miniflare, startMiniflare } from '../support/miniflare.ts';
 import { freePorts } from '../support/process-cluster.ts';
 import { bundleWorker, type WorkerHost, type WorkerOptions } from '../support/workerd-kit.ts';
 
@@ -14,16 +14,6 @@ export const MISSING_MINIFLARE: string = existsSync(
 )
   ? ''
   : 'miniflare is not installed: npm ci --prefix test/runtimes';
-
-interface Miniflare {
-  readonly ready: Promise<URL>;
-  getR2Bucket(binding: string): Promise<unknown>;
-  dispose(): Promise<void>;
-}
-
-interface Module {
-  readonly Miniflare: new (options: object) => Miniflare;
-}
 
 /** A Worker with a disk of its own. */
 export class MiniflareWorker implements WorkerHost {
@@ -58,14 +48,10 @@ export class MiniflareWorker implements WorkerHost {
 
   /** Starts it; resolves when it takes requests. `liveBytes` needs the inspector. */
   async start({ inspector = false } = {}): Promise<void> {
-    const { Miniflare } = createRequire(join(import.meta.dirname, 'package.json'))(
-      'miniflare',
-    ) as Module;
     const folder = this.#folder;
     const variables = this.#options.variables?.(this.url);
     [this.#inspectorPort] = await freePorts(inspector ? 1 : 0);
-    this.#running = new Miniflare({
-      host: '127.0.0.1',
+    this.#running = startMiniflare({
       port: Number(new URL(this.url).port),
       inspectorPort: this.#inspectorPort,
       modules: [
@@ -80,8 +66,7 @@ export class MiniflareWorker implements WorkerHost {
         QUORLITE: { className: this.#options.className ?? 'QuorliteNode', useSQLite: true },
       },
       r2Buckets: this.#options.buckets,
-      r2Persist: join(folder, 'buckets'),
-      durableObjectsPersist: join(folder, 'data'),
+      resourcePersistencePath: join(folder, 'data'),
     });
     await this.#running.ready;
     this.pid = workerdOf(new URL(this.url).host);
@@ -103,7 +88,7 @@ export class MiniflareWorker implements WorkerHost {
 
   /** Its disk is lost. */
   wipe(): void {
-    rmSync(join(this.#folder, 'data'), { recursive: true });
+    rmSync(join(this.#folder, 'data', 'do'), { recursive: true });
   }
 
   async destroy(): Promise<void> {

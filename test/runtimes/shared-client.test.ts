@@ -1,12 +1,12 @@
 /** Clients that the requests of a Worker share. One workerd runs the database, and a Worker for each compatibility date. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { SECRET } from '../support/access.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
+import { type Miniflare, startMiniflare } from '../support/miniflare.ts';
 import { freePorts } from '../support/process-cluster.ts';
 import { bundleWorker } from '../support/workerd-kit.ts';
 import { MISSING_MINIFLARE } from './miniflare-kit.ts';
@@ -20,11 +20,7 @@ const UNORDERED = ['d1', 'connectSql', 'transaction', 'kyselyTransaction'];
 
 describe.skipIf(MISSING_MINIFLARE !== '')(`a shared client ${MISSING_MINIFLARE}`, () => {
   let folder: string;
-  let miniflare: {
-    readonly ready: Promise<URL>;
-    unsafeGetDirectURL(worker: string): Promise<URL>;
-    dispose(): Promise<void>;
-  };
+  let miniflare: Miniflare;
 
   async function bundle(name: string, entry: string): Promise<object> {
     const root = join(folder, name);
@@ -39,7 +35,6 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`a shared client ${MISSING_MINIFLARE}`
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'quorlite-shared-client-'));
-    const { Miniflare } = createRequire(import.meta.url)('miniflare');
     const [port] = await freePorts(1);
     const url = `http://127.0.0.1:${port}`;
     const QUORLITE = { className: 'QuorliteNode', useSQLite: true };
@@ -59,10 +54,8 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`a shared client ${MISSING_MINIFLARE}`
       durableObjects: { QUORLITE: { ...QUORLITE, scriptName: 'database' }, KEEPER: 'Keeper' },
       unsafeDirectSockets: [{ host: '127.0.0.1' }],
     }));
-    miniflare = new Miniflare({
-      host: '127.0.0.1',
+    miniflare = startMiniflare({
       port,
-      cf: false,
       workers: [database, ...applications],
     });
     await miniflare.ready;

@@ -1,11 +1,11 @@
 /** Compares D1's dialect with workerd's own binding, in statements, scripts, migrations and imports. */
 import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import type { D1Database } from '@cloudflare/workers-types/index.ts';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { d1, migrate } from '../../../src/exports/d1.ts';
 import { nodeWith } from '../../support/exports.ts';
 import { bytes } from '../../support/imports.ts';
+import { type Miniflare, startMiniflare } from '../../support/miniflare.ts';
 import { MINIFLARE } from '../../support/orm-cluster.ts';
 
 const D1 = { dialect: 'd1' } as const;
@@ -181,16 +181,15 @@ async function observe(db: D1Database, calls: Call[]): Promise<unknown[]> {
 }
 
 describe.skipIf(!existsSync(MINIFLARE))('beside local D1', () => {
-  let theirs: { ready: Promise<URL>; dispose(): Promise<void> };
+  let theirs: Miniflare;
 
   beforeAll(() => {
-    const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
     const script = `export default { async fetch(request, env) {
       const { name, calls } = await request.json();
       return Response.json(await (${observe})(env[name], calls));
     } }`;
     const d1Databases = [...Object.keys(SCENARIOS), 'exported'];
-    theirs = new Miniflare({ script, modules: true, d1Databases, host: '127.0.0.1', cf: false });
+    theirs = startMiniflare({ script, modules: true, d1Databases });
   });
   afterAll(() => theirs.dispose());
 

@@ -3,7 +3,6 @@
  * installed.
  */
 import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { D1Database } from '@cloudflare/workers-types/index.ts';
 import { drizzle } from 'drizzle-orm/d1';
@@ -11,6 +10,7 @@ import { integer, sqliteTable } from 'drizzle-orm/sqlite-core';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { connectSql } from '../../../src/exports/client-sql.ts';
 import { d1, migrate } from '../../../src/exports/d1.ts';
+import { startMiniflare } from '../../support/miniflare.ts';
 import { MINIFLARE, together, useProject } from '../../support/orm-cluster.ts';
 import { MAIN } from '../../support/process-cluster.ts';
 
@@ -161,17 +161,14 @@ async function valueRules(db: D1Database): Promise<{ [rule: string]: string }> {
 
 /** Runs `program` on workerd's own binding. */
 async function inWorkerd<T>(program: (db: D1Database) => Promise<T>): Promise<T> {
-  const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
   const script = `export default { async fetch(request, { DB }) {
     await DB.exec(${JSON.stringify(TABLES)});
     return Response.json(await (${program})(DB));
   } }`;
-  const theirs = new Miniflare({
+  const theirs = startMiniflare({
     script,
     modules: true,
     d1Databases: ['DB'],
-    host: '127.0.0.1',
-    cf: false,
   });
   onTestFinished(() => theirs.dispose());
   return (await fetch(await theirs.ready)).json() as Promise<T>;

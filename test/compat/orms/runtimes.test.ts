@@ -5,13 +5,13 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
+import { modulesIn, startMiniflare } from '../../support/miniflare.ts';
 import { MINIFLARE, useProject } from '../../support/orm-cluster.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
@@ -108,16 +108,10 @@ test.skipIf(!existsSync(MINIFLARE))(
       external: ['cloudflare:*'],
       loader: { '.wasm': 'copy' },
     });
-    const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
-    const workerd = new Miniflare({
-      host: '127.0.0.1',
-      cf: false,
+    const workerd = startMiniflare({
       bindings: { QUORLITE_LOG: 'warn' },
       compatibilityDate: '2026-04-01',
-      scriptPath: join(outdir, 'worker.js'),
-      modules: true,
-      modulesRoot: outdir,
-      modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
+      ...modulesIn(outdir),
       durableObjects: { QUORLITE: { className: 'QuorliteNode', useSQLite: true } },
     });
     onTestFinished(() => workerd.dispose());

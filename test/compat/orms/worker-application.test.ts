@@ -10,8 +10,7 @@ import {
   rmSync,
   symlinkSync,
 } from 'node:fs';
-import { createRequire } from 'node:module';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { migrate } from '../../../src/features/compat/adapters/drizzle/migrator.ts';
@@ -19,6 +18,7 @@ import { isBuiltWithTypes } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
+import { type Miniflare, startMiniflare } from '../../support/miniflare.ts';
 import { MINIFLARE, MODULES, useProject } from '../../support/orm-cluster.ts';
 import { freePorts, patientClient } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
@@ -72,7 +72,7 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     writeFiles(folder, { ...FILES, 'index.ts': index, 'backed-up.ts': withBackups(index) });
     const [port] = await freePorts(1);
     const url = `http://localhost:${port}`;
-    const bins = [kit, OWN].map((path) => join(path, '.bin'));
+    const bins = [kit, OWN, dirname(MINIFLARE)].map((path) => join(path, '.bin'));
     const env = {
       ...process.env,
       PATH: [...bins, process.env['PATH']].join(delimiter),
@@ -93,18 +93,15 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     await shell([generate, ...typeCheck, secret].join('\n'));
     const token = readFileSync(join(folder, '.dev.vars'), 'utf8').trim().split('=')[1];
 
-    const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
-    let workerd: { ready: Promise<URL>; dispose(): Promise<void> } | undefined;
+    let workerd: Miniflare | undefined;
     onTestFinished(() => workerd?.dispose());
     async function deploy(): Promise<void> {
       await shell('wrangler deploy --dry-run --outdir out');
       await workerd?.dispose();
       const out = join(folder, 'out');
       const parts = readdirSync(out).filter((name) => /\.(wasm|sql)$/.test(name));
-      workerd = new Miniflare({
-        host: '127.0.0.1',
+      workerd = startMiniflare({
         port,
-        cf: false,
         compatibilityDate: '2026-04-01',
         bindings: { QUORLITE_LOG: 'error', QUORLITE_SECRET_API: token },
         modulesRoot: out,
@@ -116,9 +113,8 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
           })),
         ],
         durableObjects: { QUORLITE: { className: 'Database', useSQLite: true } },
-        durableObjectsPersist: join(folder, 'data'),
+        resourcePersistencePath: join(folder, 'data'),
         r2Buckets: ['BACKUPS'],
-        r2Persist: join(folder, 'buckets'),
       });
       await workerd!.ready;
     }
@@ -175,7 +171,7 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     const { cluster } = await $client.backups.verify();
     await workerd!.dispose();
     workerd = undefined;
-    rmSync(join(folder, 'data'), { recursive: true });
+    rmSync(join(folder, 'data', 'do'), { recursive: true });
     await deploy();
     expect((await fetch(`${url}/notes`)).ok).toBe(false);
     expect(await asAdmin(commands('OLD_ID').replace('OLD_ID', cluster))).toContain(cluster);

@@ -1,14 +1,14 @@
 /** Moves an application from local D1 and back, with the files and commands of the migration guide. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { parse } from 'smol-toml';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
+import { type Miniflare, startMiniflare } from '../../support/miniflare.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
 import { MISSING_MINIFLARE } from '../miniflare-kit.ts';
@@ -78,9 +78,7 @@ test('both forms of the configuration are the same', () => {
 describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 300_000 }, () => {
   let folder = '';
   let port = 0;
-  let workerd: {
-    ready: Promise<URL>;
-    dispose(): Promise<void>;
+  let workerd: Miniflare & {
     getWorker(): Promise<Record<'scheduled' | 'queue', (...args: unknown[]) => Promise<unknown>>>;
   };
 
@@ -88,7 +86,7 @@ describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 
     const quorlite = `quorlite() { node ${join(ROOT, 'dist/node/quorlite.js')} "$@"; }`;
     const env = {
       ...process.env,
-      PATH: process.env['PATH'],
+      PATH: [join(import.meta.dirname, '../node_modules/.bin'), process.env['PATH']].join(delimiter),
       HOME: folder,
       WRANGLER_SEND_METRICS: 'false',
       WRANGLER_HIDE_BANNER: 'true',
@@ -116,11 +114,8 @@ describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 
     await workerd?.dispose();
     const out = join(folder, 'out');
     const wasm = readdirSync(out).filter((name) => name.endsWith('.wasm'));
-    const { Miniflare } = createRequire(import.meta.url)('miniflare');
-    workerd = new Miniflare({
-      host: '127.0.0.1',
+    workerd = startMiniflare({
       port,
-      cf: false,
       compatibilityDate: DATE,
       compatibilityFlags: ['service_binding_extra_handlers'],
       bindings: { QUORLITE_LOG: 'error', QUORLITE_SECRET_API: TOKEN },
@@ -130,7 +125,7 @@ describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 
         ...wasm.map((name) => ({ type: 'CompiledWasm', path: join(out, name) })),
       ],
       durableObjects: { QUORLITE: { className: 'Database', useSQLite: true } },
-      durableObjectsPersist: join(folder, 'data'),
+      resourcePersistencePath: join(folder, 'data'),
     });
     await workerd.ready;
   }

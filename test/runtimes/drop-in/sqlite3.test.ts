@@ -2,12 +2,12 @@
 
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { launchChromium, NO_CHROMIUM, serveFiles } from '../../support/chromium.ts';
+import { modulesIn, startMiniflare } from '../../support/miniflare.ts';
 import { MINIFLARE, useProject } from '../../support/orm-cluster.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
@@ -77,16 +77,10 @@ test.skipIf(!existsSync(MINIFLARE))(
       external: ['cloudflare:*'],
       loader: { '.wasm': 'copy' },
     });
-    const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
-    const workerd = new Miniflare({
-      host: '127.0.0.1',
-      cf: false,
+    const workerd = startMiniflare({
       bindings: { QUORLITE_LOG: 'warn' },
       compatibilityDate: '2026-04-01',
-      scriptPath: join(outdir, 'worker.js'),
-      modules: true,
-      modulesRoot: outdir,
-      modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
+      ...modulesIn(outdir),
       durableObjects: { QUORLITE: { className: 'QuorliteNode', useSQLite: true } },
     });
     onTestFinished(() => workerd.dispose());
