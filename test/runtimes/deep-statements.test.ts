@@ -8,7 +8,12 @@ import { browserNode } from '../support/browser-kit.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
-import { deepExpression, NESTINGS } from '../support/deep-statements.ts';
+import {
+  deepExpression,
+  MERGED_EXPRESSIONS,
+  mergedQuery,
+  NESTINGS,
+} from '../support/deep-statements.ts';
 import { list } from '../support/large-sql.ts';
 import { freePorts, patientClient } from '../support/process-cluster.ts';
 import { startProgram } from '../support/program-kit.ts';
@@ -23,9 +28,10 @@ const statements = [
   `SELECT '${'a'.repeat(WILDCARDS)}' LIKE '${'%a'.repeat(WILDCARDS)}'`,
   `SELECT ${list(1000, (i) => `a > ${i}`, ' AND ')} FROM (SELECT random() AS a)`,
 ];
-const expected = statements.map(() => 'ok');
+/** The outcomes on Node.js. */
+let expected: string[];
 
-/** Runs statements that nest as deeply as the stack guard allows. Some then reach the stack's floor, which is a replicated error. */
+/** Runs statements that nest as deeply as the stack guard allows. Some then reach the stack's floor, which is a replicated refusal. */
 async function run(db: Client): Promise<string[]> {
   const outcomes: string[] = [];
   for (const schema of schemas) await db.batch(schema);
@@ -45,23 +51,35 @@ function outcomeOf(db: Client, sql: string): Promise<string> {
 beforeAll(async () => {
   const expression = deepExpression('a', EXPRESSION_DEPTH_MAX - 2);
   for (const [at, { schema, statement }] of Object.values(NESTINGS).entries()) {
-    const renamed = (sql: string): string => sql.replace(/\b(?:[tr]\d+|bottom)\b/g, `$&_${at}`);
     const node = await startNode({ storage: 'memory', log: 'silent' });
-    await node.client.batch(schema(COMPOUND_TERMS_MAX, expression));
+    await node.client.batch(schema(COMPOUND_TERMS_MAX, 'a'));
     let [accepted, refused] = [1, COMPOUND_TERMS_MAX + 1];
-    let outcome = '';
     while (refused - accepted > 1) {
       const levels = (accepted + refused) >> 1;
-      const found = await outcomeOf(node.client, statement(levels, expression));
-      if (found === 'SQL_NOT_ALLOWED') refused = levels;
-      else [accepted, outcome] = [levels, found];
+      if ((await outcomeOf(node.client, statement(levels, 'a'))) === 'ok') accepted = levels;
+      else refused = levels;
     }
     await node.shutdown();
     expect(accepted).toBeGreaterThan(100);
-    schemas.push(renamed(schema(accepted, expression)));
-    statements.push(renamed(statement(accepted, expression)));
-    expected.push(outcome);
+    for (const [name, bottom] of Object.entries({ a: 'a', deep: expression })) {
+      const renamed = (sql: string): string =>
+        sql.replace(/\b(?:[tr]\d+|bottom)\b/g, `$&_${name}${at}`);
+      schemas.push(renamed(schema(accepted, bottom)));
+      statements.push(renamed(statement(accepted, bottom)));
+    }
   }
+  schemas.push('CREATE TABLE t0 (a)');
+  for (const expressionOf of Object.values(MERGED_EXPRESSIONS))
+    for (const levels of [1, 3, 4, 5, 8, 40])
+      for (const terms of [1, COMPOUND_TERMS_MAX / 2]) {
+        const merged = `(${mergedQuery('t0', expressionOf(200), levels)})`;
+        statements.push(NESTINGS['UNION ALL']!.statement(terms, merged));
+      }
+  const node = await startNode({ storage: 'memory', log: 'silent' });
+  expected = await run(node.client);
+  await node.shutdown();
+  expect(expected.slice(0, 2)).toEqual(['ok', 'ok']);
+  expect(new Set(expected)).toEqual(new Set(['ok', 'SQL_NOT_ALLOWED']));
 }, OPTIONS.timeout);
 
 function clientOf(url: string): Client {

@@ -58,3 +58,18 @@ export const NESTINGS: { readonly [name: string]: Nesting } = {
   UNION: compound('UNION'),
   EXCEPT: compound('EXCEPT'),
 };
+
+/** Expressions of a given depth over the column `a`. Compiling them takes little of SQLite's stack, and much of the runtime's. */
+export const MERGED_EXPRESSIONS: { readonly [name: string]: (depth: number) => string } = {
+  sums: (depth) => `a${' + 1'.repeat(depth)}`,
+  functions: (depth) => `${'abs('.repeat(depth)}a${')'.repeat(depth)}`,
+  CASE: (depth) => `${'CASE WHEN '.repeat(depth)}a${' THEN 1 END'.repeat(depth)}`,
+  IN: (depth) => `a${' IN (1, 2)'.repeat(depth)}`,
+};
+
+/** A query of nested common table expressions, which SQLite merges into one expression unless the `hint` prevents it. */
+export function mergedQuery(table: string, expression: string, levels: number, hint = ''): string {
+  const level = (i: number): string =>
+    `c${i + 1} AS ${hint} (SELECT ${expression} AS a FROM ${i === 0 ? table : `c${i}`})`;
+  return `WITH ${list(levels, level)} SELECT a FROM c${levels}`;
+}

@@ -25,7 +25,7 @@ import {
 } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { GENERATED_REFUSAL, lowerLimits } from './compile-limits.ts';
-import { ASK, NO_HEAP_LIMIT, TICKS_ONLY, WORD } from './control.ts';
+import { ASK, FAILED, NO_HEAP_LIMIT, TICKS_ONLY, TOO_DEEP, WORD } from './control.ts';
 import { plainError, readError, refusedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import { SqlFailure } from './extension.ts';
@@ -33,6 +33,7 @@ import { checkGeneratedColumns } from './generated-columns.ts';
 import type { Instance } from './instance.ts';
 import type { Authorized } from './linked-instance.ts';
 import { type GroupedSql, type Grouping, groupChains } from './long-chains.ts';
+import { MergeGuard } from './merge-guard.ts';
 import { Script } from './script.ts';
 import { definesColumns, definesViewOrTrigger, headOf, nextGenerated } from './sql-text.ts';
 import { CompiledStatement, type Rewritten, type StatementOwner } from './statement.ts';
@@ -69,6 +70,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
   refusal: string | null = null;
   collector: TableCollector | null = null;
   programs: Set<number> | null = null;
+  mergeGuard: MergeGuard | null = null;
   altered: Authorized['altered'] = null;
   featureLevel = 1;
   allowsTemp = false;
@@ -372,9 +374,26 @@ export abstract class Compiler implements Authorized, StatementOwner {
 
   /** User SQL has limits on planner steps and memory. Internal SQL has none. */
   #prepare(script: Script, from: number, persistent: boolean, unlimited: boolean): Prepared {
-    const rc = this.#callPrepare(script.seek(from), persistent, unlimited);
+    const sql = script.seek(from);
+    const call = (): number => this.#callPrepare(sql, persistent, unlimited);
+    const rc =
+      this.featureLevel < Since.largeStatements ? call() : this.#guardMerges(script, from, call);
     const { i32, scratch } = this.instance;
     return { rc, pointer: i32[scratch >> 2]!, next: script.unitsAt(i32[(scratch >> 2) + 1]!) };
+  }
+
+  /** Returns the result code of `prepare`. Refuses a statement that reaches the floor of SQLite's stack. */
+  #guardMerges(script: Script, from: number, prepare: () => number): number {
+    const { instance, mergeGuard: outer } = this;
+    const guard = (this.mergeGuard = new MergeGuard(instance, script, from));
+    const rc = prepare();
+    this.mergeGuard = outer;
+    guard.restoreFloor();
+    if (rc === SQLITE.OK || instance.word(WORD.heapFailed) !== FAILED.stack) return rc;
+    // Which allocations reach the allocator depends on the connection's history, so only a fresh run may refuse a write.
+    if (this.interruptKind === 'steps') throw instance.crash(refusedError(TOO_DEEP));
+    instance.setWord(WORD.heapFailed, 0);
+    throw refusedError(TOO_DEEP);
   }
 
   /** Calls `sqlite3_prepare_v3`, which leaves the statement and tail in the scratch space. */

@@ -82,6 +82,8 @@ export class Instance {
   readonly scratchBytes: number = SCRATCH_BYTES;
   /** Bytes from address 0 that hold SQLite's static data, and perhaps its stack. */
   readonly staticBytes: number;
+  /** The address from which SQLite's stack grows down. */
+  readonly stackTop: Pointer;
   /** Whether `SQLITE_FULL` means that the budget of `Writer.limitPages` is used up. */
   hasPageBudget = false;
   /** Set while an uncommitted schema may not match the pages. `SQLITE_CORRUPT` then fails only the command. */
@@ -124,6 +126,7 @@ export class Instance {
     this.u8.fill(0, this.control, this.control + CONTROL_BYTES);
     this.setWord(WORD.heapLimit, NO_HEAP_LIMIT);
     const stack = this.x.emscripten_stack_get_current();
+    this.stackTop = stack;
     this.staticBytes = started.staticBytes ?? stack;
     this.setWord(WORD.stackLimit, stack - STACK_BYTES_MAX);
     this.setWord(WORD.stackFloor, stack - STACK_FLOOR_BYTES);

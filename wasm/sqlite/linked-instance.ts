@@ -20,6 +20,7 @@ import { SQLITE } from './codes.ts';
 import { ASK, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import { type Callbacks, type EngineModules, Instance } from './instance.ts';
+import type { MergeGuard } from './merge-guard.ts';
 import type { ReadTimer } from './read-timer.ts';
 import { keepTriggers } from './reader-triggers.ts';
 import type { TableFunctions } from './table-functions.ts';
@@ -37,6 +38,8 @@ export interface Authorized extends Permissions {
   collector: TableCollector | null;
   /** While user SQL is compiled: the triggers and cascading deletes that it has fired so far. */
   programs: Set<number> | null;
+  /** Set while SQL is compiled, from feature level 8. */
+  mergeGuard: MergeGuard | null;
   /** The table of the ALTER TABLE that is being compiled, and its database. */
   altered: readonly [table: string, database: string] | null;
   /** False while a statement runs. Anything compiled then is internal to a virtual table. */
@@ -176,6 +179,7 @@ export class LinkedInstance {
     const { collector } = connection;
     instance.meter.hasCompiled = true;
     instance.meter.use(HOST_FUEL.call);
+    connection.mergeGuard?.note(action, trigger !== 0);
     if (action === ACTION.SELECT && collector === null) return SQLITE.OK;
     const name = instance.text(first) ?? '';
     const schema = instance.text(database) ?? '';

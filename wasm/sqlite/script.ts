@@ -4,7 +4,12 @@ import { SQLITE } from './codes.ts';
 import { plainError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
-import { countNamedParameters, type GeneratedColumns, nextGenerated } from './sql-text.ts';
+import {
+  countNamedParameters,
+  type GeneratedColumns,
+  nextGenerated,
+  repeatsSelect,
+} from './sql-text.ts';
 import type { Rewritten } from './statement.ts';
 import { encodeText, unitsOfBytes } from './text.ts';
 
@@ -24,6 +29,7 @@ export class Script {
   #units = 0;
   #offset = 0;
   #named: number | null = null;
+  #mayHaveSubquery: boolean | null = null;
   /** Cached result of `generatedAhead`, from offset `#lookedFrom`. */
   #generated: GeneratedColumns | null = null;
   #lookedFrom = 0;
@@ -84,6 +90,11 @@ export class Script {
     if (this.sql.length < NAMED_CHARS) return 0;
     this.#named ??= countNamedParameters(this.sql, NAMED_PARAMETERS_MAX);
     return this.#named;
+  }
+
+  /** False if none of the statements has a SELECT inside another. */
+  get mayHaveSubquery(): boolean {
+    return (this.#mayHaveSubquery ??= repeatsSelect(this.sql));
   }
 
   /**

@@ -93,3 +93,8 @@ export function leadingWords(sql: string, at: number, count: number): string[] {
   if (words[0] === 'EXPLAIN') words.splice(0, words[1] === 'QUERY' && words[2] === 'PLAN' ? 3 : 1);
   return words.slice(0, count);
 }
+
+/** Whether the word SELECT occurs twice, even in a name, string or comment. */
+export function repeatsSelect(sql: string): boolean {
+  return /select.*?select/is.test(sql);
+}

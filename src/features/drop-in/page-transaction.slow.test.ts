@@ -100,7 +100,7 @@ describe('a connection commits', () => {
       CREATE TABLE deep (c0); PRAGMA writable_schema = ON;
       UPDATE sqlite_schema SET sql = 'CREATE TABLE deep (c0, ${columns})' WHERE name = 'deep'`);
     const copy = node.client.execute('INSERT INTO other SELECT c60 FROM deep');
-    await expect(copy).rejects.toMatchObject({ code: 'SQL_ERROR' });
+    await expect(copy).rejects.toMatchObject({ code: 'SQL_NOT_ALLOWED' });
     await node.client.execute('INSERT INTO other VALUES (1)');
   });
 

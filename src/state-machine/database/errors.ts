@@ -76,11 +76,16 @@ export function publicError(error: unknown, statement?: number, from: number = 0
   });
 }
 
-/** The result of a statement whose instance ended with an error that `isDamage`. The wording of a trap depends on the runtime. */
+/**
+ * The result of a statement whose instance ended with an error that `isDamage`, which includes reaching the floor of SQLite's
+ * stack. The wording of a trap depends on the runtime.
+ */
 export function damageError(
   { code, codeName, cause }: SqlError,
   statement?: number,
 ): QuorliteError {
+  if (cause instanceof SqlError && cause.kind === 'not-allowed')
+    return publicError(cause, statement);
   const message = isDamage(cause) ? cause.message : 'the SQL engine failed on the stored data';
   return publicError(new SqlError('sql', code, codeName, message), statement);
 }

@@ -1,5 +1,6 @@
 /** Statements that feature level 8 allows, their refusals at level 7, and the advice beyond the limits. */
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { MERGED_EXPRESSIONS, mergedQuery } from '../../../test/support/deep-statements.ts';
 import {
   applyNext,
   execute,
@@ -85,13 +86,67 @@ test.each([
   trio.close();
 });
 
-test("level 8 keeps an operator's patternBytes", () => {
+test.each([
+  [100, 100],
+  [50_000, 4096],
+])("level 8 turns an operator's patternBytes of %i into %i", (patternBytes, expected) => {
   const machine = openTestMachine();
   raiseLevel(machine, 7);
-  applyNext(machine, { op: 'settings', patch: { patternBytes: 100 } });
+  expect(applyNext(machine, { op: 'settings', patch: { patternBytes } })).toMatchObject(OK);
   raiseLevel(machine, 8);
-  expect(machine.settings()['patternBytes']).toBe(100);
+  expect(machine.settings()['patternBytes']).toBe(expected);
   machine.close();
+});
+
+test('patternBytes cannot admit a pattern that overflows the stack', () => {
+  const machine = machineWith(ROWS);
+  const refusal = errorOf(machine, { op: 'settings', patch: { patternBytes: 4097 } });
+  expect(refusal.message).toContain('from 16 to 4096');
+});
+
+describe('expressions that SQLite merges from nested queries', () => {
+  const SUM = MERGED_EXPRESSIONS['sums']!(200);
+  const TOO_DEEP = { code: 'SQL_NOT_ALLOWED', message: expect.stringContaining('nested too deep') };
+  const insert = (query: string): Operation => batch(`INSERT INTO t (a) ${query}`);
+
+  test('all replicas keep the results of level 7, and refuse them at level 8', () => {
+    const trio = new Trio();
+    onTestFinished(() => trio.close());
+    trio.raise(7);
+    trio.apply(batch(ROWS));
+    const [four, eight] = [4, 8].map((n) => execute(`${mergedQuery('t', SUM, n)} LIMIT 1`));
+    expect(trio.apply(four!)).toMatchObject(OK);
+    expect(trio.apply(eight!)).toMatchObject([{ error: { sqliteCode: 'SQLITE_CORRUPT' } }]);
+    trio.raise(8);
+    const other = execute('DELETE FROM t WHERE a = 5');
+    expect(trio.apply(four!, other, eight!)).toMatchObject([
+      { error: TOO_DEEP },
+      { result: { result: { rowsAffected: 1 } } },
+      { error: TOO_DEEP },
+    ]);
+  });
+
+  test.each(Object.entries(MERGED_EXPRESSIONS))('%s work as the hint describes', (_, of) => {
+    const machine = machineWith(ROWS);
+    const refusal = errorOf(machine, insert(mergedQuery('t', of(200), 8)));
+    expect(refusal).toMatchObject({ ...TOO_DEEP, hint: expect.stringContaining('MATERIALIZED') });
+    expect(applyNext(machine, insert(mergedQuery('t', of(250), 8, 'MATERIALIZED')))).toMatchObject(
+      OK,
+    );
+  });
+
+  test('reads and writes refuse subqueries, views and triggers alike', () => {
+    const view = (i: number): string => `CREATE VIEW v${i + 1} AS SELECT ${SUM} AS a FROM v${i};`;
+    const nested = `${`(SELECT ${SUM} AS a FROM `.repeat(8)}t${')'.repeat(8)}`;
+    const machine = machineWith(`${ROWS} CREATE VIEW v0 AS SELECT a FROM t; ${list(8, view, '')}
+      CREATE TRIGGER deep AFTER DELETE ON t BEGIN SELECT a FROM ${nested}; END`);
+    for (const query of ['SELECT a FROM v8', `SELECT a FROM ${nested}`]) {
+      expect(errorOf(machine, insert(query))).toMatchObject(TOO_DEEP);
+      expect(() => rowsOf(machine, query)).toThrow('nested too deep');
+    }
+    expect(errorOf(machine, batch('DELETE FROM t'))).toMatchObject(TOO_DEEP);
+    expect(rowsOf(machine, 'SELECT max(a) FROM v1')).toEqual([[1200]]);
+  });
 });
 
 describe('cascades', () => {

@@ -294,7 +294,7 @@ export const HINT_RULES: readonly Rule[] = [
   ],
   [
     'the cluster setting patternBytes bounds patterns',
-    'the cluster setting patternBytes limits the length of patterns',
+    'the cluster setting patternBytes limits the length of patterns, to at most 4096 bytes; instr() finds a longer string',
   ],
   [
     'the cluster settings resultRows and resultBytes bound it',

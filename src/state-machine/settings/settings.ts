@@ -40,6 +40,12 @@ export type SettingName =
   | 'readLeaseMs'
   | ModuleSetting;
 
+/**
+ * The initial and largest `patternBytes` from feature level 8. Matching recurses for each wildcard, so the smallest stack
+ * bounds it (decision 0008).
+ */
+export const RAISED_PATTERN_BYTES = 4096;
+
 export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
   entryBytes: {
     default: 16 * MIB,
@@ -56,7 +62,7 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
   patternBytes: {
     default: 256,
     min: 16,
-    max: 50_000,
+    max: RAISED_PATTERN_BYTES,
     help: 'Maximum size of a LIKE or GLOB pattern; 4 KiB from feature level 8',
   },
   sqlBytes: { default: MIB, min: 1024, max: 16 * MIB, help: 'Maximum size of one SQL statement' },
@@ -216,9 +222,6 @@ export const LARGE_PAGE_COUNT = 67_108_864;
  * log entry, and as Base64 or hexadecimal in a request body.
  */
 export const SERVER_VALUE_BYTES: number = 12 * MIB;
-
-/** `patternBytes` from feature level 8. Matching recurses for each wildcard, so the smallest stack bounds it (decision 0008). */
-export const RAISED_PATTERN_BYTES = 4096;
 
 export type ClusterSettings = { readonly [N in SettingName]: number };
 

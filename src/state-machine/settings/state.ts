@@ -38,6 +38,8 @@ const SETTING_VERSION = 1;
 const LEVEL_KEY = 'featureLevel';
 /** The `schemaSteps` of a database that has only `writeSteps`: about 25 ms, like a statement on the event loop. */
 const DEFAULT_SCHEMA_STEPS = 250;
+/** Frozen: the largest `patternBytes` below feature level 8. */
+const PATTERN_BYTES_BELOW_LEVEL_8 = 50_000;
 
 /**
  * Only values that differ from the defaults are stored, so a new default also affects old clusters.
@@ -79,9 +81,11 @@ export class Settings implements StateModule {
       this.next.valueBytes === DEFAULT_SETTINGS.valueBytes
     )
       this.next = { ...this.next, valueBytes: SERVER_VALUE_BYTES };
-    const raisesPatterns = this.level < Since.largeStatements && level >= Since.largeStatements;
-    if (raisesPatterns && this.next.patternBytes === DEFAULT_SETTINGS.patternBytes)
-      this.next = { ...this.next, patternBytes: RAISED_PATTERN_BYTES };
+    if (this.level < Since.largeStatements && level >= Since.largeStatements) {
+      const { patternBytes } = this.next;
+      if (patternBytes === DEFAULT_SETTINGS.patternBytes || patternBytes > RAISED_PATTERN_BYTES)
+        this.next = { ...this.next, patternBytes: RAISED_PATTERN_BYTES };
+    }
     this.level = level;
     this.#version++;
     this.#digest = '';
@@ -210,8 +214,10 @@ function checkSetting(name: string, value: number, level: number): void {
   if (spec.fixed) {
     throw badRequest(`${name} stays as the cluster was founded with it`);
   }
-  if (!Number.isInteger(value) || value < spec.min || value > spec.max) {
-    const range = `${name} must be an integer from ${spec.min} to ${spec.max}`;
+  const isOldPattern = name === 'patternBytes' && level < Since.largeStatements;
+  const max = isOldPattern ? PATTERN_BYTES_BELOW_LEVEL_8 : spec.max;
+  if (!Number.isInteger(value) || value < spec.min || value > max) {
+    const range = `${name} must be an integer from ${spec.min} to ${max}`;
     const text = STORED_SETTING_TEXTS[name as SettingName];
     throw new QuorliteError('BAD_REQUEST', text === undefined ? range : `${range} (${text})`);
   }

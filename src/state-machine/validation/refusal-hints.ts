@@ -32,6 +32,11 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
     'merge the triggers of each table, or send one batch that begins with PRAGMA foreign_keys = OFF and also deletes the child rows; the keys are checked at its end',
   ],
   [
+    'SQL_NOT_ALLOWED',
+    /the statement is nested too deep/,
+    'SQLite merges the expressions of nested subqueries and views into one; a common table expression with AS MATERIALIZED prevents that',
+  ],
+  [
     'SQL_ERROR',
     /^near "(ORDER|LIMIT)": syntax error$/i,
     'the order of clauses is WHERE, RETURNING, ORDER BY, LIMIT; UPDATE and DELETE accept the last two, but not in a trigger; put double quotes around a name that is a keyword',

@@ -13,7 +13,7 @@ import { temporaryDirectory } from '../../../runtime/servers/system.ts';
 import { whyUnreadable } from '../../../runtime/servers/text-file.ts';
 import { describeDroppedTriggers } from '../../../sql/dropped-triggers.ts';
 import { MIGRATION_DIALECTS, type MigrationDialect } from '../../../sql/migration-dialect.ts';
-import { SETTINGS } from '../../../state-machine/settings/settings.ts';
+import { SETTINGS, type SettingName } from '../../../state-machine/settings/settings.ts';
 import { oneLine } from '../../../util/control-characters.ts';
 import { type Deadline, deadlineOf, resolveDeadline } from '../../../util/deadline.ts';
 import { amendError, badRequest, QuorliteError } from '../../../util/error.ts';
@@ -453,9 +453,10 @@ function temporaryFolder(): string {
 
 async function copy(from: Client, to: Client, options: CallOptions): Promise<void> {
   // dateForm cannot be set, and a newer cluster has settings that this release does not know.
-  const settings = Object.entries(await from.settings.get(options)).filter(
-    ([name]) => name !== 'dateForm' && Object.hasOwn(SETTINGS, name),
-  );
+  const settings = Object.entries(await from.settings.get(options))
+    .filter(([name]) => name !== 'dateForm' && Object.hasOwn(SETTINGS, name))
+    // A lower feature level can have a larger maximum.
+    .map(([name, value]) => [name, Math.min(value, SETTINGS[name as SettingName].max)]);
   await to.settings.set(Object.fromEntries(settings), options);
   const schema = await from.query('SELECT 1 FROM sqlite_schema LIMIT 1', [], options);
   if (schema.length === 0) return;

@@ -1,6 +1,7 @@
 /** Computes the cluster settings that an input exceeds, and the values that it needs. */
 
 import type { ImportLimit } from '../../../../client/import-contract.ts';
+import { RAISED_PATTERN_BYTES } from '../../../../state-machine/settings/settings.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { utf8Length } from '../../../../util/utf8-length.ts';
 import type { Plan } from './plan.ts';
@@ -49,7 +50,8 @@ export function limitsOf(
   want('sqlBytes', longestStatement.bytes + SLACK_BYTES, statement);
   want(
     'patternBytes',
-    longestPattern.bytes,
+    // No setting admits a longer pattern. It fails only a statement that evaluates it.
+    Math.min(longestPattern.bytes, RAISED_PATTERN_BYTES),
     `${placeOf(longestPattern.line)}: a LIKE or GLOB pattern has ${longestPattern.bytes} bytes`,
   );
   want(
