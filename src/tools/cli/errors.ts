@@ -96,8 +96,11 @@ function explain(error: unknown, output: Output, where: string): string[] {
   if (error.outcome === 'unknown' && error.code !== 'CORRUPT') {
     lines.push(...indent('the write may or may not have been applied'));
   }
-  if (error.outcome === 'applied') lines.push(...indent('the write was applied'));
-  lines.push(...indent(hintOf(error)));
+  const hint = hintOf(error);
+  // After a failed migration, the hint lists the earlier ones that were applied.
+  if (error.outcome === 'applied' && !/\b(?:was|were) applied\b/.test(hint ?? ''))
+    lines.push(...indent('the write was applied'));
+  lines.push(...indent(hint));
   return lines;
 }
 

@@ -75,6 +75,17 @@ test('migrate creates a file, dry-runs it on real rows, applies it and detects d
   expect((await migrate('status')).code).toBe(1);
 }, 90_000);
 
+test('a failure after earlier migrations reports only those as applied', async () => {
+  const { migrate, write, states } = await project();
+  write('1_users.sql', 'CREATE TABLE users (email)');
+  write('2_typo.sql', 'DELETE FROM user');
+  const { code, stderr } = await migrate('up');
+  expect(code).toBe(1);
+  expect(stderr).toContain('migration 1 was applied');
+  expect(stderr).not.toContain('the write was applied');
+  expect(await states()).toEqual(['applied', 'pending']);
+});
+
 test('a baseline runs no SQL, even on log replay', async () => {
   const { cluster, dir, db, migrate, write } = await project();
   await db.batch('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
