@@ -278,7 +278,7 @@ export class PageCommits {
     if (!hasDamagedSchema(this.#host.engine, limits, { store, epoch: Infinity, pageCount })) return;
     throw badRequest(
       "the database was not changed, because the file's schema is malformed",
-      "salvage the data with sqlite3's .recover, and use the result",
+      'import the output of sqlite3 FILE .recover, using the sqlite3 from sqlite.org',
     );
   }
 

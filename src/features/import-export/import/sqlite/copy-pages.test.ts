@@ -159,6 +159,7 @@ test.each<[string, () => Promise<Uint8Array>]>([
     code: 'BAD_REQUEST',
     message: expect.stringContaining(part),
     outcome: 'not-applied',
+    hint: expect.stringContaining('.recover, using the sqlite3 from sqlite.org'),
   });
   expect(await node.client.queryColumn('SELECT v FROM t')).toEqual(['good']);
 });
