@@ -15,6 +15,11 @@ export function isReplacementName(copy: string, table: string): boolean {
   return copy.includes(table) && REPLACEMENT.test(affixOf(copy, table).replace(/_/g, ''));
 }
 
+/** Like `isReplacementName`, but without the affix `copy`, which is just as common for a backup. */
+export function isRebuildName(copy: string, table: string): boolean {
+  return isReplacementName(copy, table) && !affixOf(copy, table).includes('copy');
+}
+
 /** Whether `name`, apart from the name of `table`, says that it preserves an earlier state. */
 export function isBackupName(name: string, table: string): boolean {
   return /bac?k|old|orig|snap|save|arch/.test(affixOf(name, table));

@@ -1,6 +1,6 @@
 /** The replicated record of the tables that were copied recently. It is stored as the note of the `TableMarks`. */
 
-/** The latest copy of a table. Names are folded. */
+/** A copy of a table, of which there can be several. Names are folded. */
 export interface Copy {
   readonly table: string;
   readonly copy: string;

@@ -130,6 +130,47 @@ describe('a drop is refused', () => {
     }
   });
 
+  it('although a report or a backup has read the table since', () => {
+    start(...SCHEMA, 'CREATE TABLE outbox (item)');
+    for (const name of ['new_t', 'n'])
+      for (const [later, cleanup] of [
+        ['CREATE TABLE stats AS SELECT count(*) FROM t', 'DROP TABLE stats'],
+        ['CREATE TABLE t_copy AS SELECT * FROM t', 'DROP TABLE t_copy'],
+        ['INSERT INTO outbox SELECT item FROM t WHERE id = 1', 'DELETE FROM outbox'],
+      ] as const) {
+        succeed(...named(name, CREATE, COPY), INSERT, later);
+        const swap = batch(true, DROP, ...named(name, RENAME));
+        expect(each(DROP, swap, cleanup, DROP), later).toEqual([REFUSED, REFUSED, 'ok', REFUSED]);
+        succeed(`DROP TABLE ${name}`);
+      }
+  });
+
+  it('unless a new copy supersedes a backup, or the transaction drops every outdated copy', () => {
+    start(...SCHEMA);
+    succeed(CREATE, COPY, 'CREATE TABLE b AS SELECT * FROM t', INSERT);
+    expect(each(batch(true, DROP, 'DROP TABLE new_t'))).toEqual([REFUSED]);
+    succeed('CREATE TABLE t_tmp AS SELECT count(*) FROM t');
+    expect(each(DROP)).toEqual([REFUSED]);
+    succeed(batch(true, DROP, 'DROP TABLE new_t'));
+  });
+
+  it('for a copy through another table', () => {
+    start(...SCHEMA);
+    const [stage, fill] = ['TABLE s AS SELECT * FROM t', 'INSERT INTO new_t SELECT * FROM s'];
+    for (const steps of [
+      [`CREATE ${stage}`, CREATE, fill, 'DROP TABLE s', INSERT],
+      [`CREATE ${stage}`, INSERT, CREATE, fill, 'DROP TABLE s'],
+      [batch(true, `CREATE TEMP ${stage}`, CREATE, fill, 'DROP TABLE s'), INSERT],
+      [`CREATE ${stage}`, 'CREATE TABLE new_t AS SELECT * FROM s', 'DROP TABLE s', INSERT],
+    ]) {
+      succeed(...steps);
+      expect(each(DROP, 'DROP TABLE new_t'), `${steps}`).toEqual([REFUSED, 'ok']);
+    }
+    succeed(`CREATE ${stage}`, INSERT);
+    expect(each(batch(true, CREATE, fill, DROP, RENAME))).toEqual([REFUSED]);
+    succeed('DROP TABLE s', `CREATE ${stage}`, CREATE, fill, DROP, RENAME);
+  });
+
   it('for a table that was renamed away', () => {
     start(...SCHEMA);
     succeed(CREATE, COPY, INSERT, 'ALTER TABLE t RENAME TO legacy', RENAME);
@@ -263,6 +304,13 @@ describe('child rows', () => {
     expect(each(SWAP[0]!, batch(true, SWAP[0]!))).toEqual([REFUSED, REFUSED]);
     succeed(batch(true, ...SWAP));
     expect(owners()).toEqual([[1]]);
+  });
+
+  it('stay although a report or a backup has read them', () => {
+    start(...SCHEMA);
+    succeed('CREATE TABLE stats AS SELECT count(*) FROM t', 'CREATE TABLE t_bak AS SELECT * FROM t');
+    succeed(...COPIED);
+    expect(each(SWAP[0]!)).toEqual([REFUSED]);
   });
 
   it('get their ON DELETE action if the table is dropped as advised', () => {

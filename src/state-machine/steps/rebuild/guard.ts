@@ -164,13 +164,12 @@ export class RebuildGuard implements StatementHooks {
   }
 
   heirOf(table: string): string | undefined {
-    const copy = this.#state.copies.findLast((one) => one.table === table)?.copy;
-    if (copy === undefined) return undefined;
-    // The rows may also go to a backup, and return from it under their name.
-    const returns =
-      table.includes(copy) && (isBackupName(table, copy) || isReplacementName(table, copy));
-    const isHeir = returns || isReplacementName(copy, table) || copy === `${table}_backup`;
-    return isHeir ? copy : undefined;
+    const isHeir = (copy: string): boolean =>
+      isReplacementName(copy, table) ||
+      copy === `${table}_backup` ||
+      // The rows may also go to a backup, and return from it under their name.
+      (table.includes(copy) && (isBackupName(table, copy) || isReplacementName(table, copy)));
+    return this.#state.copies.findLast((one) => one.table === table && isHeir(one.copy))?.copy;
   }
 
   check(): void {

@@ -2,9 +2,13 @@
  * The rule of table rebuilds (decision 0080): a table cannot be dropped within an hour after another transaction has
  * copied it, if that would discard a later change or run the ON DELETE actions of child rows.
  *
- * A transaction that has created a table may be a whole rebuild, so it can drop any table. It cannot then put an outdated
- * copy in that table's place. A transaction that also drops the copy is no rebuild, so the refusal waits for its end.
+ * Every recent copy counts, because a replacement cannot be told from a backup or a report. Only a whole copy with a name such
+ * as `new_t` supersedes earlier ones, and only those without such a name.
+ *
+ * A transaction that has created a table, or copied this one, may be a whole rebuild, so it can drop it. It cannot then put an
+ * outdated copy in its place. A transaction that also drops the copy is no rebuild, so the refusal waits for its end.
  */
+import { isRebuildName } from '../../../sql/copy-names.ts';
 import { quotedName } from '../../../sql/names.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { CopyExtent, TableEvent } from '../../../wire/table-events.ts';
@@ -14,6 +18,10 @@ import type { Copy } from './copies.ts';
 interface Tracked extends Copy {
   /** Whether this transaction has made it. */
   readonly isOwn?: boolean;
+  /** Whether this transaction has written all of its rows. */
+  readonly isWhole?: boolean;
+  /** Whether it was made under a name that `isRebuildName`, and is whole. */
+  readonly supersedes?: boolean;
   /** Whether this transaction has changed the table. That counts from the next one. */
   readonly isWritten?: boolean;
   readonly isDropped?: boolean;
@@ -21,7 +29,7 @@ interface Tracked extends Copy {
 
 /** What a transaction knows. It is never changed in place, so that a savepoint can keep it. */
 export interface RuleState {
-  /** The latest copy of a table is its last one. */
+  /** Oldest first. */
   readonly copies: readonly Tracked[];
   readonly hasCreated: boolean;
   readonly refusals: readonly Refusal[];
@@ -57,13 +65,13 @@ export function isWatched(one: Tracked): boolean {
 
 /** The copies that a committed transaction leaves. */
 export function committedCopies({ copies }: RuleState): Copy[] {
-  const latest = new Map<string, Copy>();
-  for (const { table, copy, at, isChanged, isWritten = false, isDropped } of copies) {
+  let kept: Copy[] = [];
+  for (const { table, copy, at, isChanged, isWritten = false, isDropped, supersedes } of copies) {
     if (isDropped) continue;
-    latest.delete(table);
-    latest.set(table, { table, copy, at, isChanged: isChanged || isWritten });
+    if (supersedes) kept = kept.filter((one) => one.table !== table || isRebuild(one));
+    kept.push({ table, copy, at, isChanged: isChanged || isWritten });
   }
-  return [...latest.values()];
+  return kept;
 }
 
 function refusalsAfter(state: RuleState, event: TableEvent): readonly Refusal[] {
@@ -72,22 +80,26 @@ function refusalsAfter(state: RuleState, event: TableEvent): readonly Refusal[] 
     return refusals.map((one) => (one.copy === event[1] ? { ...one, copy: null } : one));
   if (event[0] !== 'drop') return refusals;
   const others = refusals.filter(({ copy }) => copy !== event[1]);
-  const refusal = refusalOfDrop(state, event[1], event.slice(2));
-  return refusal === null ? others : [...others, refusal];
+  return [...others, ...refusalsOfDrop(state, event[1], event.slice(2))];
 }
 
-function refusalOfDrop(
+/** One for each copy that forbids the drop, with the likeliest replacement first. */
+function refusalsOfDrop(
   { copies, hasCreated }: RuleState,
   table: string,
   children: readonly string[],
-): Refusal | null {
-  const latest = latestOf(copies, table);
-  if (latest === undefined || latest.isOwn || hasCreated) return null;
-  const { copy, isChanged } = latest;
-  if (isChanged) return { error: lostChange('DROP TABLE', latest), copy };
-  // The rows of a child table that is also being rebuilt are safe in its copy.
-  const child = children.find((name) => latestOf(copies, name)?.isChanged !== false);
-  return child === undefined ? null : { error: lostChildren(latest, child), copy };
+): Refusal[] {
+  const all = copiesOf(copies, table).reverse();
+  if (hasCreated || all.some((one) => one.isWhole)) return [];
+  // The rows of a child table that is also being rebuilt are safe in its replacement.
+  const child = children.find(
+    (name) => !copiesOf(copies, name).some((one) => isRebuild(one) && !one.isChanged),
+  );
+  return [...all.filter(isRebuild), ...all.filter((one) => !isRebuild(one))].flatMap((one) => {
+    const { copy, isChanged, isOwn } = one;
+    if (isChanged) return { error: lostChange('DROP TABLE', one), copy };
+    return child === undefined || isOwn ? [] : { error: lostChildren(one, child), copy };
+  });
 }
 
 function copiesAfter(
@@ -109,8 +121,12 @@ function copiesAfter(
   }
 }
 
-function latestOf(copies: readonly Tracked[], table: string): Tracked | undefined {
-  return copies.findLast((one) => one.table === table && !one.isDropped);
+function copiesOf(copies: readonly Tracked[], table: string): Tracked[] {
+  return copies.filter((one) => one.table === table && !one.isDropped);
+}
+
+function isRebuild({ table, copy }: Copy): boolean {
+  return isRebuildName(copy, table);
 }
 
 /** Only a whole copy has every earlier change. Another statement may have skipped rows, or left deleted ones. */
@@ -121,12 +137,20 @@ function afterCopy(
   extent: CopyExtent,
   at: number,
 ): readonly Tracked[] {
-  const latest = latestOf(copies, table);
-  const isNew = extent === 'whole' || (extent === 'added' && latest === undefined);
-  if (!isNew && latest?.copy !== copy) return copies;
+  const earlier = copiesOf(copies, table).find((one) => one.copy === copy);
+  if (earlier === undefined && extent === 'piece') return copies;
+  const isWhole = extent === 'whole';
+  const supersedes = isWhole && isRebuildName(copy, table);
+  const made: Tracked =
+    earlier === undefined || isWhole
+      ? { table, copy, at, isChanged: false, isOwn: true, isWhole, supersedes }
+      : { ...earlier, at };
   const others = copies.filter((one) => one.table !== table || one.copy !== copy);
-  const made = isNew ? { table, copy, at, isChanged: false, isOwn: true } : { ...latest!, at };
-  return [...others, made];
+  // If `table` is itself an outdated copy, so is `copy`.
+  const originals = copies.filter((one) => one.copy === table && one.isChanged);
+  const isOutdated = (one: Tracked): boolean =>
+    one.copy === copy && !one.isWhole && originals.some((first) => first.table === one.table);
+  return [...others.map((one) => (isOutdated(one) ? { ...one, isChanged: true } : one)), made];
 }
 
 function afterWrite(
@@ -155,7 +179,7 @@ function afterDrop(copies: readonly Tracked[], table: string): readonly Tracked[
 
 function lostChange(verb: string, { table, copy }: Copy): QuorliteError {
   return notAllowed(
-    `${verb} was not applied: ${table} has changed since it was copied to ${copy}, and that change would be lost. If ${copy} is its unfinished replacement, empty ${copy}, copy the rows again, drop and rename, all in one transaction with foreign keys off. Or stop the writers, drop ${copy} and run the migration again`,
+    `${verb} was not applied: ${table} has changed since it was copied to ${copy}, and that change would be lost. If your application already writes to ${copy}, make that change there too. If ${copy} is an unfinished replacement instead, empty it, copy the rows again, drop and rename, all in one transaction with foreign keys off; or stop the writers, drop it and run the migration again. A whole rebuild in one transaction is always accepted`,
     verb === 'DROP TABLE'
       ? toDropAnyway(table)
       : `To use the rows of ${copy} regardless, rename ${table} instead of dropping it`,

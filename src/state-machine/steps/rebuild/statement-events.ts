@@ -53,6 +53,7 @@ export function copyEvents(
   const kind = written.includes(copy.toLowerCase()) ? kindOf(tables, copy) : null;
   if (kind === null || kind === 'view') return null;
   const sources = sourcesOf(tables, statement, write);
+  const indirect = indirectCopies(tables, copy, sources);
   const wasEmpty = hasAtMost(tables, copy, 0);
   return () => {
     // A query of a virtual table could alter the connection's counters.
@@ -62,7 +63,7 @@ export function copyEvents(
       if (isWhole) return 'whole';
       return write.isPartial && !isReplacementName(copy, table) ? 'piece' : 'added';
     }
-    return sources.map((table) => ['copy', table, copy, extentOf(table)]);
+    return [...indirect, ...sources.map((table) => ['copy', table, copy, extentOf(table)] as const)];
   };
 }
 
@@ -85,9 +86,27 @@ export function schemaEvents(
   const created = createdBy(sql);
   if (created === null || (created.isOptional && kindOf(tables, created.table) !== null)) return [];
   const isCopy = written.some((name) => /^sqlite_(?:master|schema)$/.test(name));
-  const sources =
-    isCopy && /select/i.test(sql) ? sourcesOf(tables, statement, rowWriteOf(sql)) : [];
-  return [['create'], ...sources.map((table) => ['copy', table, created.table, 'whole'] as const)];
+  if (!isCopy || !/select/i.test(sql)) return [['create']];
+  const write = rowWriteOf(sql);
+  if (write.sources.length === 0) return [['create']];
+  const sources = sourcesOf(tables, statement, write);
+  return [
+    ['create'],
+    ...indirectCopies(tables, created.table, sources),
+    ...sources.map((table) => ['copy', table, created.table, 'whole'] as const),
+  ];
+}
+
+/** The rows of a table named like a replacement may come through a staging, TEMP or shadow table. */
+function indirectCopies(tables: Tables, copy: string, sources: readonly string[]): TableEvent[] {
+  const isReplaced = (table: string): boolean => isReplacementName(copy, table);
+  if (sources.some(isReplaced)) return [];
+  const rows = tables.rows(
+    `SELECT lower(name) FROM ${quotedName(tables.schema)}.sqlite_schema
+      WHERE type = 'table' AND instr(${quotedText(copy)}, lower(name))`,
+  );
+  const replaced = (rows ?? []).map(([name]) => name as string).filter(isReplaced);
+  return replaced.map((table) => ['copy', table, copy, 'added']);
 }
 
 /** The table of any form of CREATE TABLE, and whether it has IF NOT EXISTS. */
