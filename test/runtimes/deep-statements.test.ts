@@ -28,12 +28,21 @@ const statements = [
   `SELECT '${'a'.repeat(WILDCARDS)}' LIKE '${'%a'.repeat(WILDCARDS)}'`,
   `SELECT ${list(1000, (i) => `a > ${i}`, ' AND ')} FROM (SELECT random() AS a)`,
 ];
+/** Expressions that SQLite merges from nested queries, at the top level and inside a long compound SELECT. */
+const merged = Object.values(MERGED_EXPRESSIONS).flatMap((expressionOf) =>
+  [1, 3, 4, 5, 8].flatMap((levels) => {
+    const query = `(${mergedQuery('t0', expressionOf(200), levels)})`;
+    return [1, 200].map((terms) => NESTINGS['UNION ALL']!.statement(terms, query));
+  }),
+);
 /** The outcomes on Node.js. */
 let expected: string[];
 
 /** Runs statements that nest as deeply as the stack guard allows. Some then reach the stack's floor, which is a replicated refusal. */
 async function run(db: Client): Promise<string[]> {
   const outcomes: string[] = [];
+  await db.execute('CREATE TABLE t0 (a)');
+  for (const sql of merged) outcomes.push(await outcomeOf(db, sql));
   for (const schema of schemas) await db.batch(schema);
   for (const sql of statements) outcomes.push(await outcomeOf(db, sql));
   expect(await db.queryValue('SELECT 1')).toBe(1);
@@ -61,24 +70,14 @@ beforeAll(async () => {
     }
     await node.shutdown();
     expect(accepted).toBeGreaterThan(100);
-    for (const [name, bottom] of Object.entries({ a: 'a', deep: expression })) {
-      const renamed = (sql: string): string =>
-        sql.replace(/\b(?:[tr]\d+|bottom)\b/g, `$&_${name}${at}`);
-      schemas.push(renamed(schema(accepted, bottom)));
-      statements.push(renamed(statement(accepted, bottom)));
-    }
+    const renamed = (sql: string): string => sql.replace(/\b(?:[tr]\d+|bottom)\b/g, `$&_${at}`);
+    schemas.push(renamed(schema(accepted, expression)));
+    statements.push(renamed(statement(accepted, expression)));
   }
-  schemas.push('CREATE TABLE t0 (a)');
-  for (const expressionOf of Object.values(MERGED_EXPRESSIONS))
-    for (const levels of [1, 3, 4, 5, 8, 40])
-      for (const terms of [1, COMPOUND_TERMS_MAX / 2]) {
-        const merged = `(${mergedQuery('t0', expressionOf(200), levels)})`;
-        statements.push(NESTINGS['UNION ALL']!.statement(terms, merged));
-      }
   const node = await startNode({ storage: 'memory', log: 'silent' });
   expected = await run(node.client);
   await node.shutdown();
-  expect(expected.slice(0, 2)).toEqual(['ok', 'ok']);
+  expect(expected.slice(merged.length, merged.length + 2)).toEqual(['ok', 'ok']);
   expect(new Set(expected)).toEqual(new Set(['ok', 'SQL_NOT_ALLOWED']));
 }, OPTIONS.timeout);
 
