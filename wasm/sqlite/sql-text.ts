@@ -56,7 +56,7 @@ export function nextGenerated(sql: string, at: number): GeneratedColumns {
   let first = Number.POSITIVE_INFINITY;
   let count = 0;
   let after = false;
-  for (let start = skip(sql, at, false); start < sql.length; ) {
+  for (let start = skip(sql, at, false); start < sql.length;) {
     const end = endOfToken(sql, start, ENGINE_DIALECT);
     const char = sql[start];
     if (char === ';' && count > 0) break;

@@ -137,7 +137,7 @@ export class PageCommits {
     const checks = new PageChecks();
     const isSound = checks.check(this.#read(0, PAGE_SIZE), 0, pageCount) === SQLITE.OK;
     let changed = 0;
-    for (const input = new ByteReader(patches); isSound && input.remaining > 0; ) {
+    for (const input = new ByteReader(patches); isSound && input.remaining > 0;) {
       const { page, hash } = readPatchHead(input);
       if (page < 1) throw malformed(`a patch of page ${page}`);
       if (page > pageCount) scratch.fill(0);
@@ -224,7 +224,7 @@ export class PageCommits {
     const cookie = headerField(this.#header(), HEADER.schemaCookie);
     const input = new ByteReader(patches);
     yield* this.#addNewPages(input, sizes, true);
-    for (let page = lastPageOf(sizes) + 1; page <= store.pageCount; ) {
+    for (let page = lastPageOf(sizes) + 1; page <= store.pageCount;) {
       const frame = this.#frameAt(page);
       page += Math.ceil(frame.end / PAGE_SIZE);
       yield* this.#changePages(frame, sizes);
@@ -278,7 +278,7 @@ export class PageCommits {
     if (!hasDamagedSchema(this.#host.engine, limits, { store, epoch: Infinity, pageCount })) return;
     throw badRequest(
       "the database was not changed, because the file's schema is malformed",
-      'import the output of sqlite3 FILE .recover, using the sqlite3 from sqlite.org',
+      'salvage the data with .recover, using the sqlite3 from sqlite.org',
     );
   }
 

@@ -308,7 +308,10 @@ describe('child rows', () => {
 
   it('stay although a report or a backup has read them', () => {
     start(...SCHEMA);
-    succeed('CREATE TABLE stats AS SELECT count(*) FROM t', 'CREATE TABLE t_bak AS SELECT * FROM t');
+    succeed(
+      'CREATE TABLE stats AS SELECT count(*) FROM t',
+      'CREATE TABLE t_bak AS SELECT * FROM t',
+    );
     succeed(...COPIED);
     expect(each(SWAP[0]!)).toEqual([REFUSED]);
   });

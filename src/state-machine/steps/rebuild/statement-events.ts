@@ -63,7 +63,10 @@ export function copyEvents(
       if (isWhole) return 'whole';
       return write.isPartial && !isReplacementName(copy, table) ? 'piece' : 'added';
     }
-    return [...indirect, ...sources.map((table) => ['copy', table, copy, extentOf(table)] as const)];
+    return [
+      ...indirect,
+      ...sources.map((table) => ['copy', table, copy, extentOf(table)] as const),
+    ];
   };
 }
 
