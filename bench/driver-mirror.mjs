@@ -94,7 +94,7 @@ const SECTIONS = {
     const args = ['-e', READER, NATIVE, mirrored.name, `${rounds * ms}`];
     const reading = promisify(execFile)(process.execPath, args);
     const insert = mirrored.prepare("INSERT INTO t (a, b) VALUES (random(), '')");
-    for (const end = performance.now() + rounds * ms; performance.now() < end; ) insert.run();
+    for (const end = performance.now() + rounds * ms; performance.now() < end;) insert.run();
     const [reads, failures] = JSON.parse((await reading).stdout);
     report('one node', 'failed reads of another program, %', (100 * failures) / reads, {
       detail: `${failures} of ${reads}`,

@@ -58,7 +58,7 @@ async function measure(db, seconds) {
   const latencies = { read: [], write: [] };
   const pending = [];
   let failed = 0;
-  for (const until = performance.now() + seconds * 1000; performance.now() < until; ) {
+  for (const until = performance.now() + seconds * 1000; performance.now() < until;) {
     const kind = pending.length % 2 === 0 ? 'read' : 'write';
     const from = performance.now();
     const call =

@@ -220,7 +220,7 @@ export function readPages(
   pageOf: (page: PageNumber) => Uint8Array | null,
 ): boolean {
   let isComplete = true;
-  for (let done = 0; done < out.length; ) {
+  for (let done = 0; done < out.length;) {
     const start = (offset + done) % PAGE_SIZE;
     const length = Math.min(out.length - done, PAGE_SIZE - start);
     const bytes = pageOf((offset + done - start) / PAGE_SIZE + 1);

@@ -22,7 +22,7 @@ function writeExport(file, megabytes) {
     'PRAGMA defer_foreign_keys=TRUE;\nCREATE TABLE posts (id INTEGER PRIMARY KEY, user INTEGER, at INTEGER, body TEXT);\n',
   );
   let rows = 0;
-  for (let bytes = 0; bytes < megabytes * 1e6; ) {
+  for (let bytes = 0; bytes < megabytes * 1e6;) {
     let lines = '';
     for (let i = 0; i < 1000; i++) {
       const id = ++rows;

@@ -40,7 +40,7 @@ const LOADS = {
   /** Starts a write every `pauseMs`, unless the previous one is still running. Returns their latencies. */
   async trickle({ ms, pauseMs }) {
     const latencies = [];
-    for (const until = performance.now() + ms; performance.now() < until; ) {
+    for (const until = performance.now() + ms; performance.now() < until;) {
       const from = performance.now();
       await insert();
       latencies.push(performance.now() - from);

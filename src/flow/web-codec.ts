@@ -50,7 +50,7 @@ async function transform(
   // The reader reports the same error.
   writeAll(writable, bytes, maxBytes === Infinity ? bytes.length : INFLATE_STEP).catch(() => {});
   const pieces: Uint8Array[] = [];
-  for (let length = 0; length <= maxBytes; ) {
+  for (let length = 0; length <= maxBytes;) {
     const { value } = await reader.read();
     if (value === undefined) return concatBytes(pieces, length);
     pieces.push(value);

@@ -92,7 +92,7 @@ function isConstantWord(sql: string, at: number, end: number): boolean {
 export function withoutLists(sql: string): string {
   let outline = '';
   let copied = 0;
-  for (let at = skipBlank(sql, 0); at < sql.length; ) {
+  for (let at = skipBlank(sql, 0); at < sql.length;) {
     const end = endOfToken(sql, at);
     const next = skipBlank(sql, end);
     const isIn = sql[next] === '(' && isWord(sql, at, end, 'IN');

@@ -41,7 +41,7 @@ export function withoutOptimize(sql: string): string {
 /** The statements of a script, each with the comments and white space before it. */
 export function splitScript(script: string): string[] {
   const statements: string[] = [];
-  for (let from = 0; skipBlank(script, from, true) < script.length; ) {
+  for (let from = 0; skipBlank(script, from, true) < script.length;) {
     const end = endOfStatement(script, from);
     statements.push(script.slice(from, end));
     from = end;
@@ -62,7 +62,7 @@ function pragmaOf(sql: string): { readonly name: string; readonly hasValue: bool
 function withPlainValues(sql: string): string {
   const statement = sql.slice(skipBlank(sql, 0, true));
   if (!hasQuotesInValues(statement)) return sql;
-  for (const steps = requoteValues(statement); ; ) {
+  for (const steps = requoteValues(statement); ;) {
     const step = steps.next();
     if (step.done) return step.value;
   }

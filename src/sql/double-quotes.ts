@@ -24,7 +24,7 @@ export function hasQuotesInValues(sql: string): boolean {
 /** Rewrites double-quoted tokens that are whole values in the VALUES rows of an INSERT. */
 export function* requoteValues(sql: string): Generator<void, string, void> {
   let [result, copied, depth, before, isInRows] = ['', 0, 0, '', false];
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     const end = endOfToken(sql, at);
     const token = sql.slice(at, end);
     const next = skipBlank(sql, end);

@@ -14,7 +14,7 @@ export function moduleOf(sql: string): { module: string; args: string[] } {
   const module = foldCase(tokens.name());
   const args: string[] = [];
   let depth = tokens.take('(') ? 1 : 0;
-  for (let from = tokens.at, to = from; depth > 0 && tokens.token !== ''; ) {
+  for (let from = tokens.at, to = from; depth > 0 && tokens.token !== '';) {
     const end = tokens.at + tokens.token.length;
     const token = tokens.next();
     if (token === '(') depth++;

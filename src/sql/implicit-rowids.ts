@@ -37,7 +37,7 @@ export function usesRowidsOf(table: string, kind: string, sql: string): boolean 
   }
   if ((kind !== 'view' && kind !== 'trigger') || !/\b_?(?:row|o)id_?\b/i.test(sql)) return false;
   const names: string[] = [];
-  for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
+  for (const tokens = new Tokens(sql); tokens.token !== '';) {
     // The columns of an INSERT are written, not read.
     if (names.at(-2) === 'into' && tokens.token === '(') tokens.pass(')');
     names.push(foldCase(tokens.name()));

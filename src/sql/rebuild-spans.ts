@@ -53,7 +53,7 @@ export class RebuildSpans {
   around(position: number): Span | undefined {
     const spans = this.#spans;
     let low = 0;
-    for (let high = spans.length; low < high; ) {
+    for (let high = spans.length; low < high;) {
       const middle = (low + high) >> 1;
       if (spans[middle]![1] < position) low = middle + 1;
       else high = middle;

@@ -28,7 +28,7 @@ export function rowWriteOf(sql: string): RowWrite {
     const first = tokens.name();
     return foldCase(tokens.take('.') ? tokens.name() : first);
   }
-  for (let previous = ''; tokens.token !== ''; ) {
+  for (let previous = ''; tokens.token !== '';) {
     const word = foldCase(tokens.next());
     if (write.verb === '' && /^(insert|replace|update|delete|create)$/.test(word)) {
       if (tokens.token === '(') continue;

@@ -24,7 +24,7 @@ function* maskedTokens(
 ): Generator<string> {
   const sql = text.slice(0, MAX_READ);
   let previous = '';
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     const start = skipBlank(sql, at);
     if (start > at) yield ' ';
     if (start === sql.length) return;

@@ -133,7 +133,7 @@ export function endOfStatement(
 /** The statements of a script, each from its first token. The last needs no semicolon. */
 export function statementsOf(text: string): { readonly sql: string }[] {
   const statements = [];
-  for (let from = skipBlank(text, 0, true); from < text.length; ) {
+  for (let from = skipBlank(text, 0, true); from < text.length;) {
     const end = endOfStatement(text, from);
     statements.push({ sql: text.slice(from, end) });
     from = skipBlank(text, end, true);

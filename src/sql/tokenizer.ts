@@ -191,7 +191,7 @@ export interface Token {
 /** The tokens of the first statement, up to its first semicolon. */
 export function* tokensOf(sql: string): Generator<Token, void> {
   let depth = 0;
-  for (let from = skipBlank(sql, 0, true); from < sql.length && sql[from] !== ';'; ) {
+  for (let from = skipBlank(sql, 0, true); from < sql.length && sql[from] !== ';';) {
     const to = endOfToken(sql, from);
     const word = sql.slice(from, to).toUpperCase();
     if (word === ')') depth--;

@@ -143,7 +143,7 @@ class RowHandle implements FileHandle {
   read(out: Uint8Array, position: number): number {
     this.#check();
     const count = Math.max(0, Math.min(out.length, this.#file.size - position));
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       const { chunk, from, length } = locate(position + done, count - done);
       out.set(this.#readChunk(chunk, from, length), done);
       done += length;
@@ -154,7 +154,7 @@ class RowHandle implements FileHandle {
   write(bytes: Uint8Array, position: number): number {
     this.#check();
     if (position > this.#file.size) this.#extend(position);
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const { chunk, from, length } = locate(position + done, bytes.length - done);
       this.#writeChunk(chunk, from, bytes.subarray(done, done + length));
       done += length;

@@ -126,7 +126,7 @@ class RowLog implements LogStore {
 
   /** Every entry is stored with the current commit index, or after it. Rule M4 depends on that. */
   #writeEntries(entries: readonly Entry[]): void {
-    for (let at = 0; at < entries.length; ) {
+    for (let at = 0; at < entries.length;) {
       const first = entries[at++]!;
       if (first.bytes.length > ROW_PART_BYTES) {
         this.#flushState();

@@ -53,7 +53,7 @@ export function decodePack(row: Uint8Array): Pack {
     verifyEntry({ term: 0, index: 0, kind: PACK_KIND, bytes: row });
   if (!isIntact) throw corrupt('log rows: a pack fails its checksum');
   const entries: Entry[] = [];
-  for (let at = ENTRY_HEADER_BYTES; at < row.length; ) {
+  for (let at = ENTRY_HEADER_BYTES; at < row.length;) {
     const entry = readEntry(row, at);
     entries.push(entry);
     at += entry.bytes.length;

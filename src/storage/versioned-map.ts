@@ -259,7 +259,7 @@ export class VersionedMap<K extends string | number, V> {
   #trim(key: K, retained: boolean): void {
     const head = this.#cells.get(key);
     if (head === undefined) return;
-    for (let cell = head; cell.older !== null; ) {
+    for (let cell = head; cell.older !== null;) {
       const holder = this.#holderBetween(cell.older.epoch, cell.epoch);
       if (holder === null) {
         cell.older = cell.older.older;

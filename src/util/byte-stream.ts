@@ -43,7 +43,7 @@ function pipedStream<Chunk extends Uint8Array>(
 
   async function pump(): Promise<void> {
     // A pull without a chunk means that the source has stopped, or pushes its chunks.
-    for (let before = -1; before < chunks; ) {
+    for (let before = -1; before < chunks;) {
       before = chunks;
       await written;
       if (isOpen) await source.pull?.(controller);

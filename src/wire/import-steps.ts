@@ -168,7 +168,7 @@ export function encodeImportRequest(request: ImportRequest): Uint8Array {
 
 /** Decodes concatenated steps. */
 export function* stepsIn(bytes: Uint8Array): Generator<ImportStep> {
-  for (const input = new ByteReader(bytes); input.remaining > 0; ) yield STEP.read(input);
+  for (const input = new ByteReader(bytes); input.remaining > 0;) yield STEP.read(input);
 }
 
 const ROWS = '*';

@@ -15,7 +15,7 @@ const encoder = new TextEncoder();
 /** Encodes to UTF-8 chunks. Throws `BAD_REQUEST` as `ByteWriter.text` does. */
 export function* encodeLongText(value: string, label: string): Steps<Uint8Array[]> {
   const pieces: Uint8Array[] = [];
-  for (let at = 0; at < value.length; ) {
+  for (let at = 0; at < value.length;) {
     let end = Math.min(at + STEP, value.length);
     // Do not split a surrogate pair.
     if (end < value.length && (value.charCodeAt(end - 1) & 0xfc00) === 0xd800) end--;
@@ -37,7 +37,7 @@ export function* readLongText(input: ByteReader): Steps<string> {
     return input.text();
   }
   const pieces: string[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     let end = Math.min(at + STEP, bytes.length);
     for (let back = 0; back < 3 && end < bytes.length && isContinuationByte(bytes[end]!); back++)
       end--;

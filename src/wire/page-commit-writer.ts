@@ -52,7 +52,7 @@ export class PageCommitWriter {
     const bytes = new Uint8Array(words.buffer, words.byteOffset, 4 * PAGE_WORDS);
     out.uint(2 * page + Number(delta !== null));
     if (delta !== null) out.u32(delta.hash);
-    for (let from = 0, last = 0; ; ) {
+    for (let from = 0, last = 0; ;) {
       while (from < PAGE_WORDS && words[from] === before[from]) from++;
       if (from === PAGE_WORDS) break;
       let to = from + 1;

@@ -14,7 +14,7 @@ const config = {
   hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
 };
-const worker = { config, environment: { name: 'node' }, metaEnv: process.env };
+const worker = { config, ctx: {}, environment: { name: 'node' }, metaEnv: process.env };
 globalThis.__vitest_worker__ = worker;
 const { createExpect } = await import('vitest');
 

@@ -11,7 +11,7 @@ export function eventsBehind(
   tables: readonly string[] | null = null,
 ): ChangeEvent[] {
   const all: ChangeEvent[] = [];
-  for (let at = String(after); at !== String(machine.applied.index); ) {
+  for (let at = String(after); at !== String(machine.applied.index);) {
     const { rows } = machine.readModule(CHANGES.name, [at, tables && JSON.stringify(tables)]);
     const { events, reached } = decodePage(rows, tables);
     all.push(...events);

@@ -59,7 +59,7 @@ function details(message: Message): string[] {
 /** `[2/2 3/2]`, many in a row as `[2..9/2]`. */
 export function positions(entries: readonly Entry[]): string {
   const runs: string[] = [];
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     const first = entries[at]!;
     let end = at;
     while (entries[end + 1]?.term === first.term) end++;

@@ -186,7 +186,7 @@ export class SharedDevice {
     return folder.list().some((name) => {
       const file = folder.open(name, { create: false });
       const bytes = Buffer.alloc(file.size());
-      for (let at = 0; at < bytes.length; ) at += file.read(bytes.subarray(at), at);
+      for (let at = 0; at < bytes.length;) at += file.read(bytes.subarray(at), at);
       file.close();
       return bytes.includes(text);
     });

@@ -205,7 +205,7 @@ export class Patterns {
 function sourceOf(bytes: Uint8Array): string {
   if (bytes.length > PATTERN_LIMITS.bytes) throw tooLarge(`${PATTERN_LIMITS.bytes} bytes`);
   let source = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const point = codePointAt(bytes, at);
     if (point < 0) throw new SqlFailure('invalid regular expression: it is not valid UTF-8');
     source += String.fromCodePoint(point);

@@ -43,7 +43,7 @@ function mapCase(text: Uint8Array, runs: string): Uint8Array {
   const table = tableOf(runs);
   const out = new Uint8Array(GROWTH_MAX * text.length);
   let length = 0;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const point = codePointAt(text, at);
     const end = at + utf8Length(point);
     const isFinal = point === CAPITAL_SIGMA && runs === LOWER && endsWord(text, at, end);
@@ -67,7 +67,7 @@ function endsWord(text: Uint8Array, start: number, end: number): boolean {
     if (!ignorable.has(before)) break;
   }
   if (ignorable.has(before) || !cased.has(before)) return false;
-  for (let at = end; at < text.length; ) {
+  for (let at = end; at < text.length;) {
     const after = codePointAt(text, at);
     if (!ignorable.has(after)) return !cased.has(after);
     at += utf8Length(after);

@@ -92,7 +92,7 @@ export class RemotePages implements PageStore {
   read(epoch: number, offset: number, out: Uint8Array): boolean {
     assert(epoch === this.epoch, () => `epoch ${epoch} was read, ${this.epoch} is here`);
     let isComplete = true;
-    for (let done = 0; done < out.length; ) {
+    for (let done = 0; done < out.length;) {
       const start = (offset + done) % PAGE_SIZE;
       const length = Math.min(out.length - done, PAGE_SIZE - start);
       const part = length === out.length ? out : out.subarray(done, done + length);

@@ -290,7 +290,7 @@ export abstract class Connection extends D1Compiler implements Contract {
     }
     const script = new Script(this.instance, sql);
     try {
-      for (let from = 0; ; ) {
+      for (let from = 0; ;) {
         const { statement, next } = this.compile(script, from, true, false);
         if (statement === null) return;
         try {

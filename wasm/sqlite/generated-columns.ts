@@ -44,7 +44,7 @@ export function checkGeneratedColumns(
 
 function foldedTokens(sql: string): string[] {
   const all: string[] = [];
-  for (const tokens = new Tokens(sql, 0, ACCESS_DIALECT); tokens.token !== ''; ) {
+  for (const tokens = new Tokens(sql, 0, ACCESS_DIALECT); tokens.token !== '';) {
     const token = tokens.next();
     if (token !== ';') all.push(foldCase(token));
   }

@@ -206,7 +206,7 @@ export function decodeHex(bytes: Uint8Array, hexSpan: Span, ignoredSpan: Span): 
   const ignored = characterCodes(part(bytes, ignoredSpan));
   const out = new Uint8Array((hex.length >> 1) + 1);
   let length = 0;
-  for (let at = 0; at < hex.length && hex[at] !== 0; ) {
+  for (let at = 0; at < hex.length && hex[at] !== 0;) {
     const high = hexDigit(hex[at]!);
     if (high < 0) {
       const { code, next } = readCharacter(hex, at);
@@ -230,7 +230,7 @@ function hexDigit(byte: number): number {
 
 function characterCodes(bytes: Uint8Array): Set<number> {
   const codes = new Set<number>();
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const { code, next } = readCharacter(bytes, at);
     codes.add(code);
     at = next;

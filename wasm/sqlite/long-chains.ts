@@ -90,7 +90,7 @@ function forEachChain(
   }
   let previous = '';
   let leftEnd = 0;
-  for (const tokens = new Tokens(sql, 0, ACCESS_DIALECT); tokens.token !== ''; ) {
+  for (const tokens = new Tokens(sql, 0, ACCESS_DIALECT); tokens.token !== '';) {
     const end = tokens.at + tokens.token.length;
     // SQLite folds only ASCII letters.
     const word = tokens.next().replace(/^[a-z]+$/i, (letters) => letters.toUpperCase());

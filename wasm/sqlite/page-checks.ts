@@ -141,7 +141,7 @@ export class PageChecks {
       parts++;
     }
     let fragments = page[header + 7]!;
-    for (let at = start; at < usable; ) {
+    for (let at = start; at < usable;) {
       const end = ends[at]!;
       ends[at] = 0;
       if (end === 0) fragments--;
@@ -217,7 +217,7 @@ function endOfPlainCell(page: Uint8Array, kind: number, cell: number, most: numb
   let bytes = page[at]!;
   if (bytes > 127 || bytes > payload) return 0;
   const endOfTypes = at + bytes;
-  for (at++; at < endOfTypes; ) {
+  for (at++; at < endOfTypes;) {
     let type = page[at++]!;
     if (type > 127) {
       if (page[at]! > 127) return 0;

@@ -62,7 +62,7 @@ export function writeRecord(
     if (type >= BYTES) writeBytes(out, type & 1 ? TAG_TEXT : TAG_BLOB, memory, value, width);
     else if (type === REAL) {
       out.u8(TAG_REAL);
-      for (let byte = width; byte-- > 0; ) out.u8(memory[value + byte]!);
+      for (let byte = width; byte-- > 0;) out.u8(memory[value + byte]!);
     } else if (type === NULL && id !== alias) out.u8(TAG_NULL);
     else {
       let number = width > 0 ? (memory[value]! << 24) >> 24 : Number(type === ONE);

@@ -110,7 +110,7 @@ class ScratchFile implements TempFile {
   }
 
   read(offset: number, out: Uint8Array): void {
-    for (let done = 0; done < out.length; ) {
+    for (let done = 0; done < out.length;) {
       const start = (offset + done) % PAGE_SIZE;
       const length = Math.min(out.length - done, PAGE_SIZE - start);
       const slot = this.#slots[(offset + done - start) / PAGE_SIZE] ?? 0;
@@ -123,7 +123,7 @@ class ScratchFile implements TempFile {
   write(offset: number, bytes: Uint8Array): void {
     // Set first, so that closing the file after a failure frees every block.
     this.size = Math.max(this.size, offset + bytes.length);
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const start = (offset + done) % PAGE_SIZE;
       const length = Math.min(bytes.length - done, PAGE_SIZE - start);
       const block = this.#block((offset + done - start) / PAGE_SIZE, length === PAGE_SIZE);
@@ -202,7 +202,7 @@ class RollbackJournal implements TempFile {
   }
 
   read(offset: number, out: Uint8Array): void {
-    for (let done = 0; done < out.length; ) {
+    for (let done = 0; done < out.length;) {
       done += this.#readField(offset + done, out.subarray(done));
     }
   }

@@ -95,7 +95,7 @@ function hamming(metric: Metric, a: Vector, b: Vector): number {
     );
   }
   let differing = 0;
-  for (let i = dataBytes(TYPE.bit, a.dimensions); i-- > 0; ) {
+  for (let i = dataBytes(TYPE.bit, a.dimensions); i-- > 0;) {
     differing += countBits(a.bytes[i]! ^ b.bytes[i]!);
   }
   return differing;

@@ -58,7 +58,7 @@ function takeQualified(sql: string, tokens: Tokens, qualifier: string): boolean 
 
 function takeArguments(tokens: Tokens): boolean {
   if (!tokens.take('(')) return false;
-  for (let depth = 1; depth > 0 && tokens.token !== ''; ) {
+  for (let depth = 1; depth > 0 && tokens.token !== '';) {
     const token = tokens.next();
     if (token === '(') depth++;
     else if (token === ')') depth--;

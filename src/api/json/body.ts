@@ -222,7 +222,7 @@ async function discard(
   reader: ReadableStreamDefaultReader<Uint8Array>,
   maxBytes: number,
 ): Promise<void> {
-  for (let left = maxBytes; left >= 0; ) {
+  for (let left = maxBytes; left >= 0;) {
     const { done, value } = await reader.read();
     if (done) return;
     left -= value.length;

@@ -32,7 +32,7 @@ export async function parseLongJson(
   let depth = 0;
   /** Offset of the last string end, comma or bracket. */
   let mark = 0;
-  for (let at = parser.at; at < bytes.length; ) {
+  for (let at = parser.at; at < bytes.length;) {
     const until = Math.min(at + SCAN_BYTES, bytes.length);
     for (; at < until; at++) {
       const byte = bytes[at]!;

@@ -78,7 +78,7 @@ export function roundsNumbers(bytes: Uint8Array, maxNesting: number): boolean {
       while (isDigit(bytes[i + 1]!)) i++;
       if (i - start + 1 >= UNSAFE_DIGITS) rounds = true;
       if (bytes[i + 1] === POINT) {
-        for (i++; bytes[i + 1] === ZERO; ) i++;
+        for (i++; bytes[i + 1] === ZERO;) i++;
         if (!isDigit(bytes[i + 1]!)) rounds = true;
         while (isDigit(bytes[i + 1]!)) i++;
       }

@@ -100,7 +100,7 @@ export class PieceParser {
       throw badRequest(`a field name in the body has more than ${TEXT_BYTES} bytes`);
     const named = this.#upTo(quote, '""');
     const pieces: string[] = [];
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const piece = pieceOfText(this.#bytes, this.at, STEP_BYTES);
       isLast = piece.isLast;
       const suffix = piece.end < this.#bytes.length ? '"' : '';

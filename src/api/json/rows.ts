@@ -81,7 +81,7 @@ function* longRow(keys: readonly string[] | null, row: Row): Generator<string> {
 
 export function* textPieces(text: string): Generator<string> {
   yield '"';
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     let end = Math.min(at + PIECE_BYTES, text.length);
     // Do not split a surrogate pair, because each half would be escaped.
     if ((text.charCodeAt(end - 1) & 0xfc00) === 0xd800 && end < text.length) end++;

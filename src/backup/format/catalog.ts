@@ -138,7 +138,7 @@ export async function lastPiece(
 ): Promise<PieceHeader | null> {
   // Start at the second-last piece, which is the chain's end if the last one is damaged.
   let next = (await collect(listedPieces(store, chain, from))).at(-2) ?? from;
-  for (let last: PieceHeader | null = null; ; ) {
+  for (let last: PieceHeader | null = null; ;) {
     const piece = await unlessDamaged(
       getHeader<PieceHeader>(store, pieceKey(chain, next)),
       problems,

@@ -90,7 +90,7 @@ export async function* readLog(
 function readRecords(key: string, { first, index }: PieceHeader, bytes: Bytes): LogRecord[] {
   const records: LogRecord[] = [];
   try {
-    for (const input = new ByteReader(bytes); input.remaining > 0; ) {
+    for (const input = new ByteReader(bytes); input.remaining > 0;) {
       records.push(readRecord(input));
     }
   } catch (error) {

@@ -129,7 +129,7 @@ export class ChainWriter {
   /** Members drop what another leader has uploaded meanwhile. If the chain has not advanced that way, it breaks. */
   async #adoptTail(reason: string): Promise<void> {
     const { store } = this.#deps;
-    for (let seen = this.end.index; ; ) {
+    for (let seen = this.end.index; ;) {
       const tail =
         this.base === null
           ? await lastPiece(store, this.name, seen + 1)

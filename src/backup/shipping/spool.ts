@@ -146,7 +146,7 @@ export class Spool {
 }
 
 function* recordsIn(bytes: Uint8Array, first: LogIndex, last: LogIndex): Generator<LogRecord> {
-  for (const input = new ByteReader(bytes); input.remaining > 0; ) {
+  for (const input = new ByteReader(bytes); input.remaining > 0;) {
     const record = readRecord(input);
     if (record.entry.index > last) return;
     if (record.entry.index >= first) yield record;

@@ -86,7 +86,7 @@ export class ClientTransactions {
     const { driver, callLimits } = this.#parts;
     const { mode: first = 'concurrent', signal } = options;
     const deadline = driver.monotonicMs() + callLimits(options).timeoutMs;
-    for (let attempt = 1, refusals = 0, wasLost = false; ; ) {
+    for (let attempt = 1, refusals = 0, wasLost = false; ;) {
       const mode = attempt > 1 && first === 'deferred' ? 'immediate' : first;
       const managed = { ...options, mode, [MANAGED]: { locks: attempt > ATTEMPTS.withoutLock } };
       // After a refusal, the callback does not start again until its transaction is admitted.

@@ -215,7 +215,7 @@ export class DriverConnection implements Connection, StatementOwner {
   }
 
   exec(sql: string, before?: (statement: Statement) => void): void {
-    for (let from = 0; from < sql.length; ) {
+    for (let from = 0; from < sql.length;) {
       const { statement, next } = this.prepare(sql, from);
       from = next;
       if (statement === null) continue;
@@ -230,7 +230,7 @@ export class DriverConnection implements Connection, StatementOwner {
   }
 
   async execAsync(sql: string, before?: (statement: Statement) => void): Promise<void> {
-    for (let from = 0; from < sql.length; ) {
+    for (let from = 0; from < sql.length;) {
       const { statement, next } = await this.prepareAsync(sql, from);
       from = next;
       if (statement === null) continue;

@@ -13,7 +13,7 @@ export function* waitFor<T>(pending: Pending<T>): Task<T> {
 }
 
 export function runBlocking<T>(task: Task<T>): T {
-  for (let step = task.next(); ; ) {
+  for (let step = task.next(); ;) {
     if (step.done) return step.value;
     let value: unknown;
     try {
@@ -27,7 +27,7 @@ export function runBlocking<T>(task: Task<T>): T {
 }
 
 export async function runAsync<T>(task: Task<T>): Promise<T> {
-  for (let step = task.next(); ; ) {
+  for (let step = task.next(); ;) {
     if (step.done) return step.value;
     step = await step.value.promise().then(
       (value) => task.next(value),

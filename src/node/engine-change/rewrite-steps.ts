@@ -34,7 +34,7 @@ export async function* rewriteSteps(rewrite: Rewrite, query: Query): AsyncGenera
   }
   const part = `SELECT ${rowid} AS id, ${condition} AS found FROM ${quotedName(table)} NOT INDEXED
     WHERE ${rowid} >= ? ORDER BY 1 LIMIT ${STEP_ROWS}`;
-  for (let first = FIRST_ROWID; first <= LAST_ROWID; ) {
+  for (let first = FIRST_ROWID; first <= LAST_ROWID;) {
     const rows = await query(`SELECT CAST(max(id) AS TEXT), max(found) FROM (${part})`, [first]);
     const [last, isFound] = rows[0] as [string | null, number | null];
     if (last === null) return;

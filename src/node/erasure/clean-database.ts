@@ -80,7 +80,7 @@ function* cleanTable(machine: StateMachine, table: string, sql: string): Cleanin
     return false;
   }
   let isPending = false;
-  for (let after: CleaningStep['after']; ; ) {
+  for (let after: CleaningStep['after']; ;) {
     const operation = cleaningOperation({ kind, table, after });
     const result = readCleaningResult(yield* write(operation));
     isPending ||= result.isPending === true;

@@ -165,7 +165,7 @@ class NodeFeed implements FeedSource {
     const { raft } = this.#node.replica;
     const entries: Entry[] = [];
     let bytes = 0;
-    for (let after = index; after < applied.index; ) {
+    for (let after = index; after < applied.index;) {
       const next = databases.entries.next(this.database, after);
       if (next === null) return null;
       if (next > applied.index) {

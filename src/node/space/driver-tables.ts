@@ -95,7 +95,7 @@ function hasDeleteMarker([node]: readonly SqlValue[]): boolean {
     const termBytes = varint();
     at += termBytes;
     const rowBytes = varint();
-    for (const end = Math.min(at + rowBytes, node.length); at < end; ) {
+    for (const end = Math.min(at + rowBytes, node.length); at < end;) {
       varint();
       if (varint() === 0) return true;
       while (varint() !== 0);

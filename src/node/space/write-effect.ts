@@ -71,7 +71,7 @@ function effectOfCall(called: number | string): SizeEffect {
 
 function effectOfSql(sql: string): SizeEffect {
   let effect: SizeEffect = 'none';
-  for (let at = skipBlank(sql, 0, true); at < sql.length; ) {
+  for (let at = skipBlank(sql, 0, true); at < sql.length;) {
     const end = endOfStatement(sql, at);
     const [keyword = ''] = firstTokens(sql, at, 1);
     if (keyword === 'WITH') {

@@ -80,7 +80,7 @@ test('a snapshot taken during writes, plus the later log, gives the same outcome
     for (let i = random.below(60); i > 0; i--) apply(leader, next());
     const [frozen, then] = [leader.freeze(), contentOf(leader)];
     const log: [Entry, CommandOutcome[]][] = [];
-    for (let isWhole = false; !isWhole; ) {
+    for (let isWhole = false; !isWhole;) {
       for (const entry of Array.from({ length: random.below(6) }, next))
         log.push([entry, apply(leader, entry)]);
       if (random.chance(0.3)) leader.store.sweep();

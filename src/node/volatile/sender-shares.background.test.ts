@@ -290,7 +290,7 @@ describe('in log entries', () => {
     const frozen = leader.freeze();
     const { version } = leader.store;
     apply(leader, [LEVEL, 4000], A, [inSession(3)]);
-    for (let isWhole = false; !isWhole; ) {
+    for (let isWhole = false; !isWhole;) {
       const out = new ByteWriter();
       frozen.write(out, 10_000);
       isWhole = follower.restore(new ByteReader(out.view()));
@@ -309,7 +309,7 @@ describe('in log entries', () => {
     apply(leader, [3, 0], B, [inSession(1)]);
     apply(leader, [4, 0], A, [inSession(1, 2), ...FLOOD]);
     const frozen = leader.freeze();
-    for (let isWhole = false; !isWhole; ) {
+    for (let isWhole = false; !isWhole;) {
       const out = new ByteWriter();
       frozen.write(out, MIB);
       isWhole = follower.restore(new ByteReader(out.view()));

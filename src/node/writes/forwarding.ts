@@ -54,7 +54,7 @@ export class Forwarding {
   }
 
   #sendInOrder(leader: ReplicaId, writes: readonly PendingWrite[]): PendingWrite[] {
-    for (let from = 0; from < writes.length; ) {
+    for (let from = 0; from < writes.length;) {
       const to = frameEnd(writes, from);
       if (!this.#sendFrame(leader, writes.slice(from, to))) return writes.slice(from);
       from = to;

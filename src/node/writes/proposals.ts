@@ -731,7 +731,7 @@ export class Proposals {
     // If the follower has a new attempt of the same write, this code makes it resend that.
     const error = (outcome: Outcome): QuorliteError =>
       new QuorliteError('LEADER_CHANGED', 'the leader returned this request', { outcome });
-    for (let write = this.#pending.head; write; ) {
+    for (let write = this.#pending.head; write;) {
       const { next } = write;
       if (write.origin === origin && named.has(nameOf(write))) this.abandon(write, error);
       write = next;
@@ -752,7 +752,7 @@ export class Proposals {
     // Timeouts restart while writes wait for a slow link or a long write, because the cluster is available.
     const isExtended =
       this.#pending.head !== null && (slowLink !== '' || this.#options.long?.isRunning() === true);
-    for (let write = this.#pending.head; write; ) {
+    for (let write = this.#pending.head; write;) {
       const { next } = write;
       if (isExtended && write.restartMs > 0) write.deadline = now + write.restartMs;
       const isDue = write.deadline <= now;

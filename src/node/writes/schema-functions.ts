@@ -46,13 +46,13 @@ export function refusingFunctions(
 
 /** The first of `names` that a CREATE or ALTER in `script` calls, or null. */
 function callInDefinition(script: string, names: ReadonlySet<string>): string | null {
-  for (let from = 0; from < script.length; ) {
+  for (let from = 0; from < script.length;) {
     const tokens = new Tokens(script, skipBlank(script, from, true));
     from = endOfStatement(script, from);
     if (!tokens.take('CREATE') && !tokens.take('ALTER')) continue;
     // SQLite checks an index itself.
     if (tokens.take('INDEX') || tokens.take('UNIQUE')) continue;
-    for (let before = 'create'; tokens.at < from && tokens.token !== ''; ) {
+    for (let before = 'create'; tokens.at < from && tokens.token !== '';) {
       const { token } = tokens;
       const name = tokens.name();
       const mayCall = before !== '.' && BEFORE_CALL.test(before) && tokens.token === '(';

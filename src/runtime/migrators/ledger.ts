@@ -136,7 +136,7 @@ export async function applyPending(
   const { signal, lock, dialect } = options;
   checkMigrationDialect(dialect);
   const progress = new Progress();
-  for (let taken = 0; ; ) {
+  for (let taken = 0; ;) {
     // The order matters: a process that applies a file after the first read takes this id, which
     // makes our attempt fail.
     const [last] = (await select(client, 'max(id)', 'quorlite_migrations', { signal })).rows;

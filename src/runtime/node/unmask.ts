@@ -29,7 +29,7 @@ export class FrameUnmasker {
   #mask = 0;
 
   process(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#at < this.#end) this.#headerByte(chunk, at++);
       else {
         const count = Math.min(this.#left, chunk.length - at);

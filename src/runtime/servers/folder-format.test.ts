@@ -223,16 +223,16 @@ describe('a file that another record lists does not run again', () => {
     ["Wrangler's name", wrangler, LATER_LAYOUT, drizzle, '__drizzle_migrations'],
   ])(
     'if %s matches no file, the new table must be named',
-    async (_, before, files, after, table) => {
+    async (_, first, files, second, table) => {
       save(journal([A]));
-      await before();
+      await first();
       rmSync(folder, { recursive: true });
       save(files);
       const refusal = { code: 'MIGRATION_MISMATCH', hint: expect.stringContaining(table) };
-      await expect(after()).rejects.toMatchObject(refusal);
+      await expect(second()).rejects.toMatchObject(refusal);
       expect(await runs()).toBe('a');
-      await after({ migrationsTable: table });
-      await after();
+      await second({ migrationsTable: table });
+      await second();
       expect(await runs()).toBe('aab');
     },
   );

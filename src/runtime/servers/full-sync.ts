@@ -49,7 +49,7 @@ export function loadFullSync(call: FullSyncCall): ((fd: number) => void) | null 
     });
     const errnoAt = symbols[call.errno]!();
     return (fd) => {
-      for (let errno = EINTR; errno === EINTR; ) {
+      for (let errno = EINTR; errno === EINTR;) {
         if (symbols['fcntl']!(fd, call.command) !== -1) return;
         errno = read.i32(errnoAt, 0);
         const code = call.failures[errno];

@@ -39,7 +39,7 @@ export class PageTables extends MapSection<number, StoredChunk> implements State
 
   tableOf(id: DatabaseId): PageTable {
     const chunks: Chunk[] = [];
-    for (let pageCount = 0; ; ) {
+    for (let pageCount = 0; ;) {
       const stored = this.map.get(id * KEYS_PER_DATABASE + chunks.length);
       if (stored === undefined) return { chunks, pageCount };
       chunks.push(stored.chunk);

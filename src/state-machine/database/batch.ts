@@ -103,7 +103,7 @@ function* runEach(
 function* spansIn(context: CommandContext, sql: string): Sliced<RebuildSpans> {
   const spans = new RebuildSpans();
   if (context.level < Since.losslessRebuilds || !/drop|rename/i.test(sql)) return spans;
-  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length;) {
     const end = yield* endOfNext(context, sql, from);
     // A longer statement is refused, and would take too long to read.
     spans.add(sql.slice(from, Math.min(end, from + context.settings.sqlBytes)));

@@ -25,7 +25,7 @@ const SEPARATORS = '(),;';
 export function* statementsText(slicer: TimeSlicer, sql: string): Sliced<string> {
   let text = '';
   let tokens: string[] = [];
-  for (let at = skipBlank(sql, 0, true); at < sql.length; ) {
+  for (let at = skipBlank(sql, 0, true); at < sql.length;) {
     const end = endOfToken(sql, at);
     const isEnd = sql[at] === ';';
     const next = skipBlank(sql, end, isEnd);
@@ -53,7 +53,7 @@ function isSeparator(sql: string, at: number): boolean {
  */
 function* savedText(slicer: TimeSlicer, sql: string): Sliced<string> {
   let text = '';
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     // Pieces end at a line break, so they can be processed independently.
     const end = sql.indexOf('\n', at + PIECE) + 1 || sql.length;
     const lines = sql.slice(at, end).split(/\r\n|\r|\n/);

@@ -15,7 +15,7 @@ export function* beginOfNext(
   sql: string,
   from: number,
 ): Sliced<number> {
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const until = at + SCAN_SLICE;
     at = skipBlank(sql, at, true, Math.min(until, sql.length));
     if (at < until) return at;

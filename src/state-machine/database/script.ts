@@ -75,7 +75,7 @@ export function* rebuildsIn(context: CommandContext, sql: string): Sliced<Map<nu
   const tables = new Map<number, string>();
   if (context.level < Since.safeRebuilds || !/rename/i.test(sql)) return tables;
   const finder = new RebuildFinder();
-  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length;) {
     const change = tableChangeAt(sql, from);
     const drops = finder.add(from, change);
     if (change?.verb === 'rename') for (const drop of drops) tables.set(drop, change.to);
@@ -96,7 +96,7 @@ export function planStatement({ keys }: CommandContext, rebuilt: string | undefi
 export function* runScript(context: CommandContext, sql: string): Sliced<StatementResult[]> {
   const results: StatementResult[] = [];
   const rebuilds = yield* rebuildsIn(context, sql);
-  for (let from = 0; from < sql.length; ) {
+  for (let from = 0; from < sql.length;) {
     // Below feature level 2, leading semicolons and comments count towards a statement's length.
     if (context.level >= Since.statementChecks) from = yield* beginOfNext(context, sql, from);
     if (from === sql.length) break;

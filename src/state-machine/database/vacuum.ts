@@ -76,7 +76,7 @@ function attempts(job: VacuumJob): CommandOutcome {
   const { transaction, store } = job;
   const { index } = job.context;
   const { epoch } = store;
-  for (let canonical = false; ; ) {
+  for (let canonical = false; ;) {
     try {
       return { ok: true, index, result: attempt(job, canonical) };
     } catch (error) {

@@ -57,7 +57,7 @@ export function loggedControlOf(sql: string, from: number = 0): Control | null {
 
 function tokensAt(sql: string, start: number): string[] {
   const tokens: string[] = [];
-  for (let at = start; at < sql.length && sql[at] !== ';' && tokens.length <= TOKENS_MAX; ) {
+  for (let at = start; at < sql.length && sql[at] !== ';' && tokens.length <= TOKENS_MAX;) {
     const end = endOfToken(sql, at);
     tokens.push(sql.slice(at, end));
     at = skipBlank(sql, end);

@@ -42,7 +42,7 @@ export class DropPlan {
     if (isIrrelevant && this.#provisional.size === 0) return false;
     const affected: number[] = [];
     if (flags & FLAG_SCRIPT) {
-      for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+      for (let from = yield* beginOfNext(context, sql, 0); from < sql.length;) {
         this.#addStatement(statementKey(position, from), sql, from, affected);
         from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
         if (context.slicer.due()) yield;

@@ -152,7 +152,7 @@ export class Statements {
 
   *#runScript(position: number, sql: string, results: StatementResult[]): Sliced<void> {
     const context = this.#context;
-    for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+    for (let from = yield* beginOfNext(context, sql, 0); from < sql.length;) {
       const control = loggedControlOf(sql, from);
       if (control === null) {
         const attempt = (): Sliced<ScriptStep> => this.#runStep(sql, from);

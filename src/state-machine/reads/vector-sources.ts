@@ -41,7 +41,7 @@ export class VectorSources {
     let found: Set<string> | null = null;
     // The iteration also visits the views that it adds.
     for (const text of texts) {
-      for (const tokens = new Tokens(text); tokens.token !== ''; ) {
+      for (const tokens = new Tokens(text); tokens.token !== '';) {
         const name = foldCase(tokens.name());
         const view = this.#views.get(name);
         if (view !== undefined) texts.add(view);

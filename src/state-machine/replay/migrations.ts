@@ -26,7 +26,7 @@ export function* runLegacyMigration(context: CommandContext, sql: string): Slice
 }
 
 function* turnsForeignKeysOff(context: CommandContext, sql: string): Sliced<boolean> {
-  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length;) {
     if (foreignKeysPragma(sql, from)?.enabled === false) return true;
     from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
   }
@@ -35,7 +35,7 @@ function* turnsForeignKeysOff(context: CommandContext, sql: string): Sliced<bool
 
 function* runStatements(context: CommandContext, sql: string): Sliced<void> {
   let position = 0;
-  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length;) {
     const pragma = foreignKeysPragma(sql, from);
     try {
       from = pragma?.end ?? (yield* runScriptStep(context, sql, from)).next;

@@ -26,7 +26,7 @@ export class BlockWriter {
   }
 
   append(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const count = Math.min(bytes.length - at, CHECKPOINT_BLOCK_BYTES - this.#filled);
       this.#block.set(
         count === bytes.length ? bytes : bytes.subarray(at, at + count),
@@ -97,7 +97,7 @@ export class BlockReader {
 
   /** Copies bytes from `offset` on into `out`. Throws `CORRUPT` past the end. */
   read(out: Uint8Array, offset: number): void {
-    for (let done = 0; done < out.length; ) {
+    for (let done = 0; done < out.length;) {
       const at = offset + done;
       const number = Math.floor(at / this.blockBytes);
       const start = at - number * this.blockBytes;

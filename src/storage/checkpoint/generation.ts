@@ -336,7 +336,7 @@ export class GenerationReader {
     // A separate reader avoids evicting the block that `readImage` has cached.
     const reader = new BlockReader(this.#handle, this.file, this.#label, this.#check);
     const piece = new Int32Array(Math.min(indexCount, INDEX_PAGES_PER_READ) * INDEX_WORDS);
-    for (let done = 0; done < indexCount; ) {
+    for (let done = 0; done < indexCount;) {
       const index = piece.subarray(0, (indexCount - done) * INDEX_WORDS);
       const bytes = new Uint8Array(index.buffer, 0, index.byteLength);
       reader.read(bytes, indexOffset + done * INDEX_ENTRY_BYTES);

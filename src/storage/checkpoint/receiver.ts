@@ -91,7 +91,7 @@ export class Receiver implements SnapshotReceiver {
     if (offset + bytes.length > part.file.bytes) {
       throw badRequest('the snapshot is larger than its manifest declares');
     }
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const space = CHECKPOINT_BLOCK_BYTES - (part.filled % CHECKPOINT_BLOCK_BYTES);
       const count = Math.min(space, bytes.length - at);
       this.#add(part, bytes.subarray(at, at + count));

@@ -81,7 +81,7 @@ export class Blocks implements FileContent {
     const size = this.#blockBytes;
     const fileBytes = this.size();
     if (position > fileBytes) this.#extend(fileBytes, position);
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = position + done;
       const number = Math.floor(at / size);
       const from = at - number * size;

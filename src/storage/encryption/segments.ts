@@ -35,7 +35,7 @@ export class SealedSegments implements SegmentCodec {
       bytes += FRAME_BYTES;
     const stored = new Uint8Array(bytes);
     const binding = this.#bindingOf(name);
-    for (let at = 0, to = 0; at < records.length; ) {
+    for (let at = 0, to = 0; at < records.length;) {
       const record = records.subarray(at, at + u32At(records, at + LENGTH_AT));
       const frame = stored.subarray(to, to + record.length + FRAME_BYTES);
       sealFrame(this.#keys, frame, binding.at(position + to), record, key);
@@ -51,7 +51,7 @@ export class SealedSegments implements SegmentCodec {
     const binding = this.#bindingOf(name);
     const content = new Uint8Array(stored.length);
     let key = 0;
-    for (let at = 0; at < stored.length; ) {
+    for (let at = 0; at < stored.length;) {
       const isFrame = hasFrameMagic(stored, at);
       const record = isFrame ? openFrame(this.#keys, binding, stored, at) : null;
       if (record === null) {

@@ -159,7 +159,7 @@ export class LogTail {
   flush(): boolean {
     const { active } = this;
     const pieces = this.#unwritten;
-    for (let left = this.#sliceBytes; pieces.length > 0; ) {
+    for (let left = this.#sliceBytes; pieces.length > 0;) {
       if (left === 0) return false;
       const piece = pieces[0]!;
       const part = piece.length > left ? piece.subarray(0, left) : piece;

@@ -56,7 +56,7 @@ function recordsIn(folder: FileFolder, name: string): ValidRecord[] {
   const bytes = codec ? codec.decode(name, stored)?.content : stored;
   if (bytes === undefined) return [];
   const found: ValidRecord[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const header = hasMagic(bytes, at) ? readHeader(bytes, at) : null;
     const entries = header && readRecordEntries(bytes, at, header);
     if (entries !== null) {

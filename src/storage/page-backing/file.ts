@@ -50,7 +50,7 @@ class FileBacking implements PageBacking {
 
   write(places: Int32Array, pages: readonly Uint8Array[], count: number): void {
     guardFiles(this.#label, () => {
-      for (let from = 0; from < count; ) {
+      for (let from = 0; from < count;) {
         const length = runLength(places, from, count);
         writeFully(this.#handle, this.#joined(pages, from, length), places[from]! * PAGE_SIZE);
         from += length;

@@ -44,7 +44,7 @@ async function compact(invocation: Invocation): Promise<number> {
   const path = `/v1/compact?timeoutMs=${Math.min(POLL_MS, Math.ceil(target.timeoutMs / 2))}`;
   const steps = { vacuum: !flags.on('skip-vacuum'), backup: !flags.on('skip-backup') };
   let report: CompactionReport = JSON.parse(await request(url, path, 'POST', steps));
-  for (let shown: string | null = null; report.step !== null; ) {
+  for (let shown: string | null = null; report.step !== null;) {
     const isSkipped = report.step === 'vacuum' && !steps.vacuum;
     if (report.step !== shown && !isSkipped && !output.json) output.note(STEPS[report.step]);
     shown = report.step;

@@ -91,7 +91,7 @@ async function writeFolder(chunks: Chunks, path: string, files: Files): Promise<
   /** The file name being read between two marks; null inside a file's content. */
   let name: Uint8Array[] | null = null;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const mark = chunk.indexOf(FILE_MARK, at);
       const piece = chunk.subarray(at, mark < 0 ? undefined : mark);
       at += piece.length + 1;
@@ -118,7 +118,7 @@ class Files {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += (await this.#open!.write(bytes, at, bytes.length - at)).bytesWritten;
     }
     this.bytes += bytes.length;

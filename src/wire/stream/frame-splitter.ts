@@ -36,7 +36,7 @@ export function readUint(bytes: Uint8Array, at: number): { value: number; at: nu
 /** Throws if the last frame is incomplete. */
 export function framesOf(message: Uint8Array): FrameBounds[] {
   const frames: FrameBounds[] = [];
-  for (let from = 0; from < message.length; ) {
+  for (let from = 0; from < message.length;) {
     const frame = frameAt(message, from);
     if (frame === null || frame.end > message.length) throw new Error('a frame is cut off');
     frames.push(frame);

@@ -104,7 +104,7 @@ export function readPosition(input: ByteReader, end: number): FeedPosition {
 export function readEntries(input: ByteReader, end: number): Entry[] {
   const bytes = input.raw(end - input.at).slice();
   const entries: Entry[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const entry = readEntry(bytes, at);
     entries.push(entry);
     at += entry.bytes.length;

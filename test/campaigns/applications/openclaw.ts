@@ -83,7 +83,7 @@ export const openclaw: Application = {
       create: (name) => addJob(url, name),
       async titles() {
         const all: JobPage['jobs'][number][] = [];
-        for (let hasMore = true; hasMore; ) {
+        for (let hasMore = true; hasMore;) {
           const params = { includeDisabled: true, sortBy: 'name', offset: all.length };
           const page = await call<JobPage>(url, 'cron.list', params);
           all.push(...page.jobs);

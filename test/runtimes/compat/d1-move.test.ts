@@ -86,7 +86,9 @@ describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 
     const quorlite = `quorlite() { node ${join(ROOT, 'dist/node/quorlite.js')} "$@"; }`;
     const env = {
       ...process.env,
-      PATH: [join(import.meta.dirname, '../node_modules/.bin'), process.env['PATH']].join(delimiter),
+      PATH: [join(import.meta.dirname, '../node_modules/.bin'), process.env['PATH']].join(
+        delimiter,
+      ),
       HOME: folder,
       WRANGLER_SEND_METRICS: 'false',
       WRANGLER_HIDE_BANNER: 'true',

@@ -67,7 +67,7 @@ function create(context: WorkloadContext): WorkloadRun {
         // Drivers of release 0.5 leave no mark.
         `DROP TABLE IF EXISTS ${MARKS_TABLE}`,
       ]) {
-        for (let isDone = false; !isDone; )
+        for (let isDone = false; !isDone;)
           isDone = (await actor.attempt('indexes', app.all(sql), DRIVER_ERRORS)).ending === 'ok';
       }
       app.connection.close();

@@ -187,7 +187,7 @@ export class CachedSlots extends SlotTable {
     const zeros = new Array<Uint8Array>(BATCH_PAGES).fill(this.#zero);
     if (this.#spills === 0) return;
     this.guarded(() => this.#backing.truncate(places.trim()));
-    for (let place = 0; place < places.end; ) {
+    for (let place = 0; place < places.end;) {
       let count = 0;
       for (; place < places.end && count < BATCH_PAGES; place++)
         if (!places.isTaken(place)) this.#batchPlaces[count++] = place;

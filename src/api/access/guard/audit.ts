@@ -262,7 +262,7 @@ function paramsJson(params: unknown): string | undefined {
  */
 export function withoutValues(sql: string, isCompiled: boolean): string {
   let [text, previous] = ['', ''];
-  for (let at = skipBlank(sql, 0, false); at < sql.length && text.length < 3 * MAX_SQL_LENGTH; ) {
+  for (let at = skipBlank(sql, 0, false); at < sql.length && text.length < 3 * MAX_SQL_LENGTH;) {
     const end = endOfToken(sql, at);
     const isValue = /['\d]/.test(sql[at]!) || (!isCompiled && mayBeString(sql, at, end, previous));
     previous = previousWords(previous, sql.slice(at, end));

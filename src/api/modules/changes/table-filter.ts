@@ -29,7 +29,7 @@ function narrowBlock(block: BlockRow, isVisible: IsVisible): BlockRow[] {
     out.uint(visible.length);
     for (const layout of visible) out.text(JSON.stringify(layout));
     const headBytes = out.length;
-    for (let kind = 0; kind < LAST_ITEM && input.remaining > 0; ) {
+    for (let kind = 0; kind < LAST_ITEM && input.remaining > 0;) {
       kind = input.u8();
       const layout = layouts[input.u8()]!;
       const start = input.at;

@@ -51,7 +51,7 @@ function eventsOf(
   const events: ChangeEvent[] = [];
   for (let part = first; input.remaining > 0; part++) {
     let changes: Change[] | undefined;
-    for (let kind = 0; kind < LAST_ITEM && input.remaining > 0; ) {
+    for (let kind = 0; kind < LAST_ITEM && input.remaining > 0;) {
       kind = input.u8();
       const layout = input.u8();
       const change = readChange(input, kind % LAST_ITEM, layouts[layout], options);

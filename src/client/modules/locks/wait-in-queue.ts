@@ -57,7 +57,7 @@ export async function waitInQueue(
   let leasedAt = askedAt;
   try {
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    for (let isMine = holds; !isMine; ) {
+    for (let isMine = holds; !isMine;) {
       const leftMs = Math.max(0, askedAt + waitMs - now());
       const pollMs = Math.ceil(Math.min(leftMs, ttlMs / 3, MAX_POLL_MS));
       const fresh = { consistency: 'session', minIndex: index } as const;

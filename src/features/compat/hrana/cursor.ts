@@ -48,7 +48,7 @@ export class Cursor {
     const { slice } = this.#executor;
     if (slice.isOver) await slice.next();
     const taken: string[] = [];
-    for (let chars = 0; !this.isDone && chars < MAX_CHARS && taken.length < count; ) {
+    for (let chars = 0; !this.isDone && chars < MAX_CHARS && taken.length < count;) {
       const { done, value } = await this.#entries.next();
       if (done) {
         this.isDone = true;
@@ -122,7 +122,7 @@ async function* streamed(
     source = await executor.openRows(bind(stmt));
     await executor.admitPart(source.columns);
     yield stepBegin(step, source.columns);
-    for (let isEnd = false; !isEnd; ) {
+    for (let isEnd = false; !isEnd;) {
       const [rows, done] = await nextRows(source);
       const part = { ...NO_RESULT, columns: source.columns, rows };
       if (decodable(executor, part) !== part) return yield* entriesOf(executor, part, step);

@@ -37,7 +37,7 @@ function* statementsOf(sql: string, isAutocommit: boolean): Steps<string[]> {
   let onlyPragmas = true;
   /** The last `PRAGMA foreign_keys = …`, which remains in effect on the stream. */
   let lastSwitch: string[] = [];
-  for (let from = skipBlank(sql, 0, true); from < sql.length; ) {
+  for (let from = skipBlank(sql, 0, true); from < sql.length;) {
     const end = yield* findEndOfStatement(sql, from, CHARS_PER_YIELD);
     const text = sql.slice(from, end);
     const pragma = pragmaAt(text);

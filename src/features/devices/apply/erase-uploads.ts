@@ -47,7 +47,7 @@ export function eraseExportedUploads(writer: Writer): Sliced<void> {
 export function* eraseUploads({ writer, slicer, level }: Eraser): Sliced<void> {
   const sql = new Trusted(writer);
   if (sql.run(HAS_UPLOADS).length === 0) return;
-  for (let after: Key = ['', '', 0]; ; ) {
+  for (let after: Key = ['', '', 0]; ;) {
     const rows: [Uint8Array | null, ...Key][] = sql.run(NEXT_ROWS, ...after);
     if (rows.length === 0) return;
     for (const [rejection, ...key] of rows) {

@@ -137,7 +137,7 @@ function* runWrites(context: CommandContext, policy?: UploadPolicy): Sliced<Uint
   const outcomes: Uint8Array[] = [];
   const settled: Settled[] = [];
   let hasFailure = false;
-  for (let bytes = 0, previous = 0; outcomes.length < count && bytes <= MAX_RESULT_BYTES; ) {
+  for (let bytes = 0, previous = 0; outcomes.length < count && bytes <= MAX_RESULT_BYTES;) {
     const write = readUploadedWrite(input, context.level);
     const { sequence } = write;
     if (progress && sequence <= previous) throw malformed('the sequence numbers of an upload');

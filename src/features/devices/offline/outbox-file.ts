@@ -116,7 +116,7 @@ export class OutboxFile {
   #append(file: FileHandle, out: ByteWriter, done: (error: unknown) => void): void {
     out.u32At(4, out.length - HEADER_BYTES);
     out.u32At(8, crc32c(out.bytes, HEADER_BYTES, out.length));
-    for (let rest = out.view(); rest.length > 0; ) {
+    for (let rest = out.view(); rest.length > 0;) {
       const count = file.write(rest, this.#size);
       if (count <= 0 || count > rest.length) throw new Error('the disk accepts no more bytes');
       this.#size += count;

@@ -167,7 +167,7 @@ export class Overlay implements ReadableState {
   /** Returns the encoded outcome of each write. A failed write has no effect. */
   apply(writes: readonly LocalWrite[], options: RunOptions = {}): Uint8Array[] {
     const outcomes: Uint8Array[] = [];
-    for (let size = GROUP_WRITES; outcomes.length < writes.length; ) {
+    for (let size = GROUP_WRITES; outcomes.length < writes.length;) {
       const group = writes.slice(outcomes.length, outcomes.length + size);
       const outcome = this.#run(group, outcomes.length, options);
       if (outcome.ok) outcomes.push(...decode(OUTCOMES, resultBlob(outcome.result)));

@@ -36,7 +36,7 @@ export interface Token {
 
 export function tokensIn(sql: string): Token[] {
   const tokens: Token[] = [];
-  for (let at = skipBlank(sql, 0); at < sql.length; ) {
+  for (let at = skipBlank(sql, 0); at < sql.length;) {
     const text = sql.slice(at, endOfToken(sql, at));
     tokens.push({ text, word: text.toUpperCase(), at });
     at = skipBlank(sql, at + text.length);

@@ -109,7 +109,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown, D = unknown
     const rows: R[] = [];
     try {
       this.#start(this.#values(args));
-      for (let values: SqlValue[] | undefined; (values = this.#core.next(this.#bigints)); )
+      for (let values: SqlValue[] | undefined; (values = this.#core.next(this.#bigints));)
         rows.push(this.#row(values));
     } catch (error) {
       throw convertError(error);

@@ -129,7 +129,7 @@ export class Database {
     if (typeof sql !== 'string') throw new Error('Expected SQL string');
     if (sql === '') throw new Error("SQL string mustn't be blank");
     let changes: number | undefined;
-    for (let from = 0; from < sql.length; ) {
+    for (let from = 0; from < sql.length;) {
       let prepared: Prepared;
       try {
         prepared = connection.prepare(sql, from);

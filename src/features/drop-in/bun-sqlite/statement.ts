@@ -87,7 +87,7 @@ export class Statement<R = unknown, P extends unknown[] = AnyArguments> {
     this.#core.resetAfter(this);
     const run = this.#run;
     try {
-      for (let values: SqlValue[] | undefined; (values = this.#next(this.#bigints)); ) {
+      for (let values: SqlValue[] | undefined; (values = this.#next(this.#bigints));) {
         yield this.#row(values);
         this.#expectUsable();
         if (run !== this.#run)

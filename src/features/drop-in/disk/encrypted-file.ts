@@ -85,7 +85,7 @@ function forBlocks(
   bytes: Uint8Array,
   visit: (block: number, start: number, part: Uint8Array) => void,
 ): void {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const start = (offset + done) % PAGE_SIZE;
     const part = bytes.subarray(done, done + PAGE_SIZE - start);
     visit((offset + done - start) / PAGE_SIZE, start, part);

@@ -44,7 +44,7 @@ export class DiskFile implements LocalFile {
 
   write(offset: number, bytes: Uint8Array): void {
     this.#io((descriptor) => {
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(descriptor, bytes, done, bytes.length - done, offset + done);
     });
     this.size = Math.max(this.size, offset + bytes.length);

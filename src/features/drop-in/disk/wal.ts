@@ -42,7 +42,7 @@ export class LeftoverWal {
 
   /** `out` has the database file's bytes from `offset`. Replaces those that a commit has changed. */
   overlay(offset: number, out: Uint8Array): void {
-    for (let done = 0; done < out.length; ) {
+    for (let done = 0; done < out.length;) {
       const start = (offset + done) % this.#pageSize;
       const length = Math.min(out.length - done, this.#pageSize - start);
       const at = this.#offsets.get((offset + done - start) / this.#pageSize + 1);

@@ -17,7 +17,7 @@ export function deserialize(
 ): void {
   const { instance, x, db } = local;
   // An unfinished statement would keep the old database locked.
-  for (let at = 0; (at = x['sqlite3_next_stmt']!(db, at)) !== 0; ) x.sqlite3_reset(at);
+  for (let at = 0; (at = x['sqlite3_next_stmt']!(db, at)) !== 0;) x.sqlite3_reset(at);
   const copy = x.sqlite3_malloc(file.length);
   if (copy === 0 && file.length > 0) throw local.errorOf(SQLITE.NOMEM);
   instance.u8.set(file, copy);

@@ -26,7 +26,7 @@ export class SpillFile implements LocalFile {
   }
 
   read(offset: number, out: Uint8Array): void {
-    for (let done = 0; done < out.length; ) {
+    for (let done = 0; done < out.length;) {
       const start = (offset + done) % PAGE_SIZE;
       const length = Math.min(out.length - done, PAGE_SIZE - start);
       const at = this.#offsets.get((offset + done - start) / PAGE_SIZE);
@@ -42,7 +42,7 @@ export class SpillFile implements LocalFile {
   }
 
   write(offset: number, bytes: Uint8Array): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const start = (offset + done) % PAGE_SIZE;
       const length = Math.min(bytes.length - done, PAGE_SIZE - start);
       const at = this.#offsetOf((offset + done - start) / PAGE_SIZE, length === PAGE_SIZE);

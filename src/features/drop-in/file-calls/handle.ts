@@ -79,7 +79,7 @@ function* dispatch(given: FileCall): Task<unknown> {
 function* handle(call: FileCall): Task<unknown> {
   const task = dispatch(call);
   try {
-    for (let step = withoutHooks(() => task.next()); ; ) {
+    for (let step = withoutHooks(() => task.next()); ;) {
       if (step.done) return step.value;
       let resume: () => typeof step;
       try {

@@ -181,7 +181,7 @@ export class PromiseStatement<R = unknown> extends BaseStatement<R> {
 
 function nextBatch(core: CoreStatement, bigints: boolean): SqlValue[][] {
   const batch: SqlValue[][] = [];
-  for (let row: SqlValue[] | undefined; batch.length < BATCH_ROWS && (row = core.next(bigints)); )
+  for (let row: SqlValue[] | undefined; batch.length < BATCH_ROWS && (row = core.next(bigints));)
     batch.push(row);
   return batch;
 }

@@ -40,7 +40,7 @@ export function readInto(descriptor: number, bytes: Buffer, offset: number): Buf
 }
 
 export function writeAt(descriptor: number, bytes: Uint8Array, offset: number): void {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += writeSync(descriptor, bytes, done, bytes.length - done, offset + done);
 }
 

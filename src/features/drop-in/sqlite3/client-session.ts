@@ -122,7 +122,7 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
   /** Runs a script up to its first error. */
   async script(sql: string): Promise<void> {
     const script = new Script(sql);
-    for (let at = 0; at < script.statements.length; ) {
+    for (let at = 0; at < script.statements.length;) {
       const isAlone = !this.isAutocommit || this.#pendingRebuild || this.#refusesWrites;
       const group = isAlone ? [] : script.groupAt(at, this.state.loosensKeys);
       if (group.length < 2) {

@@ -98,7 +98,7 @@ function enforce(context: CommandContext, on: boolean): void {
 
 /** Loads one slice at a time. */
 function* storedSteps(sql: Trusted): Generator<ImportStep> {
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const pieces = sql.run<[number, Uint8Array]>(
       `SELECT slice, bytes FROM ${DEFERRED} WHERE slice = (SELECT min(slice) FROM ${DEFERRED} WHERE slice > ?) ORDER BY piece`,
       after,

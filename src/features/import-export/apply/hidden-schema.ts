@@ -31,7 +31,7 @@ export function hiddenRow(prefix: string, [type, name, table, root, sql]: Schema
   const unique = tokens.take('CREATE', 'UNIQUE') ? 'UNIQUE ' : '';
   const what = type === 'index' ? `${unique}INDEX ${quotedName(row[1])} ON` : 'TABLE';
   let text = `CREATE ${what} ${quotedName(row[2])}(`;
-  for (tokens.pass('('); tokens.token !== ''; ) {
+  for (tokens.pass('('); tokens.token !== '';) {
     const { at, token } = tokens;
     if (tokens.take('AUTOINCREMENT')) continue;
     if (takeForeignKey(tokens)) text += ' CHECK(1) ';

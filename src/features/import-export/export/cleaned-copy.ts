@@ -121,7 +121,7 @@ export class CleanedCopy {
     try {
       const writer = this.#openWriter();
       const work = this.#workOf(writer, step);
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         writer.exec('BEGIN');
         isDone = work.next().done === true;
         writer.exec('COMMIT');

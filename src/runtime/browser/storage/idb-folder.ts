@@ -174,7 +174,7 @@ class IdbFile implements FileHandle {
     const file = this.#open();
     const count = Math.min(out.length, file.size - position);
     if (count <= 0) return 0;
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       const at = position + done;
       const start = at % BLOCK_BYTES;
       const length = Math.min(count - done, BLOCK_BYTES - start);
@@ -187,7 +187,7 @@ class IdbFile implements FileHandle {
 
   write(bytes: Uint8Array, position: number): number {
     const file = this.#open();
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = position + done;
       const number = Math.floor(at / BLOCK_BYTES);
       const start = at % BLOCK_BYTES;

@@ -28,7 +28,7 @@ export function writeAll(
   at: number,
   path: string,
 ): void {
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     const count = access.write(bytes.subarray(written), { at: at + written });
     if (!(count > 0 && count <= bytes.length - written))
       throw new FileError('no-space', `${path}: the disk is full (a write returned ${count})`);

@@ -47,7 +47,7 @@ export function pageAfter(records: Records, topic: string, from: EventPosition):
   let event = eventOf(records, topic, number);
   if (hasMissed(records, topic, from, event)) throw missed(topic, from, event);
   const rows: SqlValue[][] = [];
-  for (let length = 0; event !== undefined; ) {
+  for (let length = 0; event !== undefined;) {
     length += event.value.length;
     if (rows.length === PAGE_EVENTS || (rows.length > 0 && length > PAGE_LENGTH)) break;
     const next = eventOf(records, topic, ++number);

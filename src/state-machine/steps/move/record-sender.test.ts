@@ -23,7 +23,7 @@ test('a pass yields while it compares, and sends the state of its first step', (
     let steps = 0;
     for (const _ of sender.beginPass({ modules, keys: [] })) if (++steps === 1) meanwhile();
     const changes: string[] = [];
-    for (const input = new ByteReader(runToCompletion(sender.take(Infinity))); input.remaining; ) {
+    for (const input = new ByteReader(runToCompletion(sender.take(Infinity))); input.remaining;) {
       const isPut = input.u8() < Tag.removed;
       changes.push(`${input.wholeText()} ${isPut ? movedKeys.read(input).endsAt : 'removed'}`);
     }

@@ -103,7 +103,7 @@ export function* putRecords(
   slicer: TimeSlicer,
 ): Sliced<void> {
   const caches = cachesOf(state);
-  for (const input = new ByteReader(part); input.remaining > 0; ) {
+  for (const input = new ByteReader(part); input.remaining > 0;) {
     const tag = input.u8();
     if (tag === Tag.cacheEntries) putEntries(caches, input, by);
     else if (tag === Tag.cacheRemoved) {

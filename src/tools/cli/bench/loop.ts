@@ -29,7 +29,7 @@ export async function closedLoop(
   const cpu = process.cpuUsage();
   const begin = performance.now();
   async function caller(): Promise<void> {
-    for (let now = performance.now(); now - begin < ms && errors < 100; ) {
+    for (let now = performance.now(); now - begin < ms && errors < 100;) {
       try {
         await operation();
         const end = performance.now();

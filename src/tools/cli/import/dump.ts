@@ -139,7 +139,7 @@ async function pipedDump(): Promise<OpenFile | null> {
 
 async function bufferPipe(pipe: AsyncIterableIterator<Uint8Array<ArrayBuffer>>): Promise<OpenFile> {
   const held: Uint8Array<ArrayBuffer>[] = [];
-  for (let size = 0; size <= BATCH_BYTES; ) {
+  for (let size = 0; size <= BATCH_BYTES;) {
     const { done, value } = await pipe.next();
     if (done) return { ...fileOfBlob(new Blob(held), nameOfInput()), close: async () => {} };
     held.push(value);

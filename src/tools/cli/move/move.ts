@@ -221,7 +221,7 @@ class Run {
     const partPages = Math.min(MAX_SENT_PAGES, Math.floor(settings['entryBytes']! / 2 / PAGE_SIZE));
     await onStep?.('receive');
     await this.#onTarget(RECEIVE);
-    for (let before = Infinity; ; ) {
+    for (let before = Infinity; ;) {
       await onStep?.('copy');
       const sentBefore = this.#sentBytes;
       await this.#refresh();

@@ -202,7 +202,7 @@ async function inNodeLog(
   let next: number | null = search.maxIndex ?? Number.MAX_SAFE_INTEGER;
   const matches: LogMatch[] = [];
   // A node's log belongs to its own cluster only.
-  for (let first = cluster === undefined ? 0 : Infinity; next !== null && next >= first; ) {
+  for (let first = cluster === undefined ? 0 : Infinity; next !== null && next >= first;) {
     const fields = { ...search, maxIndex: next, limit: search.limit! - matches.length };
     const query = new URLSearchParams();
     for (const [name, value] of Object.entries(fields))

@@ -35,7 +35,7 @@ export class RebuildBuffer {
 
   flush(): ScriptPart[] {
     const ready: ScriptPart[] = [];
-    for (let at = 0; at < this.#parts.length; ) {
+    for (let at = 0; at < this.#parts.length;) {
       const end = this.#finder.endOf(at) + 1;
       ready.push(end === at + 1 ? this.#parts[at]! : joined(this.#parts.slice(at, end)));
       at = end;
@@ -55,7 +55,7 @@ export class RebuildBuffer {
 
 function changesIn({ kind, text }: ScriptPart): TableChange[] {
   const changes: TableChange[] = [];
-  for (let from = 0; kind !== 'dot' && from < text.length; ) {
+  for (let from = 0; kind !== 'dot' && from < text.length;) {
     const change = tableChangeAt(text, from);
     if (change !== null) changes.push(change);
     from = kind === 'batch' ? endOfStatement(text, from) : text.length;

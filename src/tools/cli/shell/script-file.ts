@@ -64,7 +64,7 @@ async function* textOf(bytes: AsyncIterable<unknown>, name: string): AsyncGenera
 /** Reads a file from its start, regardless of the descriptor's position. */
 async function* bytesOf(fd: number): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(PIECE_BYTES);
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const { bytesRead } = await readAt(fd, buffer, 0, buffer.length, at);
     if (bytesRead === 0) return;
     at += bytesRead;

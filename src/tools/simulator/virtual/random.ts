@@ -72,7 +72,7 @@ export class Random {
   }
 
   fill(out: Uint8Array): void {
-    for (let i = 0; i < out.length; ) {
+    for (let i = 0; i < out.length;) {
       let bits = this.u32();
       for (let k = 0; k < 4 && i < out.length; k++) {
         out[i++] = bits & 255;

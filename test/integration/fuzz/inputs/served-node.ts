@@ -104,7 +104,7 @@ export class ServedNode {
 
   /** Advances time until the condition holds. If it never does, the supervisor reports a hang. */
   async until(holds: () => boolean): Promise<void> {
-    for (let waitedMs = 0; ; ) {
+    for (let waitedMs = 0; ;) {
       await new Promise(setImmediate);
       if (holds()) return;
       const stepMs = Math.min(1 + (waitedMs >> 3), STEP_MS);

@@ -70,7 +70,7 @@ const splitter: Target = {
     return (trial) => {
       const script = trial.text(anyScript(trial.random), SQL_WORDS);
       const ours: string[] = [];
-      for (let from = skipBlank(script, 0, true); from < script.length; ) {
+      for (let from = skipBlank(script, 0, true); from < script.length;) {
         const end = endOfStatement(script, from);
         assert.equal(
           runToCompletion(findEndOfStatement(script, from, trial.random.between(1, 30))),

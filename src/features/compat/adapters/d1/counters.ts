@@ -76,7 +76,7 @@ function verbOf(sql: string): string {
 function functionsIn(sql: string): string[] {
   const names: string[] = [];
   if (!MENTION.test(sql)) return names;
-  for (const tokens = new Tokens(sql); tokens.token !== '' && !tokens.take('RETURNING'); ) {
+  for (const tokens = new Tokens(sql); tokens.token !== '' && !tokens.take('RETURNING');) {
     const name = tokens.name().toUpperCase();
     if (FUNCTIONS.includes(name) && tokens.take('(', ')')) names.push(name);
   }

@@ -234,7 +234,7 @@ export function statementsOf(
   dialect?: D1Options['dialect'],
 ): OrmStatement[] {
   const statements: OrmStatement[] = [];
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const end = endOfStatement(sql, from);
     if (skipBlank(sql, end, true) === sql.length)
       return [...statements, { sql: withPositions(sql.slice(from), dialect), params }];

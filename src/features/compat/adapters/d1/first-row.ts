@@ -7,7 +7,7 @@ const WRITES = ['INTO', 'UPDATE', 'DELETE'];
 export function limitedToOneRow(sql: string): string | null {
   const words: { word: string; end: number }[] = [];
   let depth = 0;
-  for (let at = skipBlank(sql, 0); skipBlank(sql, at, true) < sql.length; ) {
+  for (let at = skipBlank(sql, 0); skipBlank(sql, at, true) < sql.length;) {
     const end = endOfToken(sql, at);
     const word = sql.slice(at, end).toUpperCase();
     if (word === ';' || WRITES.includes(word)) return null;

@@ -26,7 +26,7 @@ export function lengthOf(statements: readonly OrmStatement[]): number {
 }
 
 export async function runSerially<T>(call: () => Promise<T>): Promise<T> {
-  for (let missed = 0; running !== null && missed < MISSED_POLLS_MAX; ) {
+  for (let missed = 0; running !== null && missed < MISSED_POLLS_MAX;) {
     const other = running;
     const { beats } = other;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));

@@ -52,7 +52,7 @@ export function statementsJson(statements: readonly Sent[]): string {
 function inOrder(sql: string): string {
   if (!/\$\d/.test(sql)) return sql;
   let text = '';
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     const end = Math.max(skipBlank(sql, at), endOfToken(sql, at));
     text += sql.slice(at, end).replace(/^\$(?=[1-9]\d*$)/, '?');
     at = end;

@@ -85,7 +85,7 @@ function* split(
   sqlBytes: number,
 ): Steps<void> {
   const left = values.toReversed();
-  for (let from = yield* beginOfNext(text, 0); from < text.length; ) {
+  for (let from = yield* beginOfNext(text, 0); from < text.length;) {
     const end = yield* findEndOfStatement(text, from, STEP);
     const whole = { sql: text.slice(from, end), params: [] };
     const binds = (named || left.length > 0) && end - from <= sqlBytes;
@@ -97,7 +97,7 @@ function* split(
 }
 
 function* beginOfNext(text: string, from: number): Steps<number> {
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     yield;
     const until = Math.min(at + STEP, text.length);
     at = skipBlank(text, at, true, until);
@@ -115,7 +115,7 @@ function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit
   const occurrences: number[] = [];
   const values: (SqlInput | undefined)[] = [];
   let [sql, copied, count] = ['', 0, 0];
-  for (const tokens = new Tokens(text); tokens.token !== '' && occurrences.length <= MAX_PARAMS; ) {
+  for (const tokens = new Tokens(text); tokens.token !== '' && occurrences.length <= MAX_PARAMS;) {
     const { at, kind } = tokens;
     const name = tokens.next();
     if (kind === 'parameter' && !NAMELESS.test(name)) {

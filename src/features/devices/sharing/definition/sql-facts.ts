@@ -28,7 +28,7 @@ export interface Target {
 
 /** Splits at semicolons, so a trigger's head stays with its first statement. */
 export function* statementsOf(sql: string): Generator<NamedToken[]> {
-  for (let rest = sql; ; ) {
+  for (let rest = sql; ;) {
     const tokens = [...tokensOf(rest)].map((token) => {
       const text = rest.slice(token.from, token.to);
       return { ...token, text, name: foldCase(unquoted(text)) };

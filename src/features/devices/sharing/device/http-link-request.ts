@@ -207,7 +207,7 @@ async function readBody(
 ): Promise<Uint8Array> {
   const reader = response.body!.getReader();
   const parts: Uint8Array[] = [];
-  for (let bytes = 0; bytes <= maxBytes; ) {
+  for (let bytes = 0; bytes <= maxBytes;) {
     progressed?.(bytes);
     const { done, value } = await reader.read();
     if (done) return concatBytes(parts, bytes);

@@ -171,7 +171,7 @@ export class Puller {
   *#exchange(request: PullRequest): Sliced<PullResponse | null> {
     const exchange = new PullExchange(request, this.#options.listedBytes);
     let { waits } = request;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         const part = yield* this.#send(exchange.next(), waits);
         if (part === null) return null;

@@ -59,7 +59,7 @@ export function* scopesOf(
   let keyBytes = 0;
   let unlisted = 0;
   let isCrowded = false;
-  for (const rows = snapshot.query(sql, own.slice(1)); rows.step(); ) {
+  for (const rows = snapshot.query(sql, own.slice(1)); rows.step();) {
     const scope = `g${asKey(snapshot.cell(0))}`;
     const fits = roles.size < LISTED.groups && keyBytes + scope.length <= LISTED.keyBytes;
     isCrowded ||= !fits;
@@ -102,10 +102,7 @@ function* measure({ snapshot, feed, limits }: UserView, scope: Scope): Work<Meas
   const size: Measured = { scope, rows: 0, bytes: 0, counts: tables.map(() => 0), omitted: false };
   for (const [at, table] of tables.entries()) {
     if (!isInScope(table, scope)) continue;
-    for (
-      const rows = snapshot.select(table, scope);
-      !exceedsLimits(size, limits) && rows.step();
-    ) {
+    for (const rows = snapshot.select(table, scope); !exceedsLimits(size, limits) && rows.step();) {
       const bytes = rows.rowBytes();
       size.counts[at]!++;
       size.rows++;

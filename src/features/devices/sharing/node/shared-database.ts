@@ -171,7 +171,7 @@ export class SharedDatabase {
           subjects.add(String(ownerOfScope(scope)));
           continue;
         }
-        for (const rows = snapshot.query(sql, scope.slice(1)); rows.step(); ) {
+        for (const rows = snapshot.query(sql, scope.slice(1)); rows.step();) {
           if (++count > MAX_WOKEN) return null;
           subjects.add(String(rows.column(0)));
         }

@@ -99,7 +99,7 @@ async function rolledBack(file: ImportFile, journal: ImportFile): Promise<Import
     size,
     async read(offset, length) {
       const bytes = new Uint8Array(Math.max(0, Math.min(length, size - offset)));
-      for (let done = 0; done < bytes.length; ) {
+      for (let done = 0; done < bytes.length;) {
         const within = (offset + done) % pageSize;
         const count = Math.min(bytes.length - done, pageSize - within);
         const original = originals.get((offset + done - within) / pageSize + 1);

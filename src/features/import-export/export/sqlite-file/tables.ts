@@ -124,7 +124,7 @@ function* graft({ bytes, roots }: Skeleton, pin: Pages): Generator<Uint8Array> {
     return count;
   }
 
-  for (let next = 1; next <= count; ) {
+  for (let next = 1; next <= count;) {
     const chunk = new Uint8Array(CHUNK_PAGES * PAGE_SIZE);
     let at = 0;
     for (; at < chunk.length && next <= count; at += PAGE_SIZE, next++) {

@@ -153,7 +153,7 @@ function taggedField(json: string): TypedField | null {
 /** Removes the whitespace outside strings, as SQLite's `json()` does. */
 function minified(json: string): string {
   const parts: string[] = [];
-  for (let at = 0; at < json.length; ) {
+  for (let at = 0; at < json.length;) {
     const quote = json.indexOf('"', at);
     const open = quote < 0 ? json.length : quote;
     const end = closingQuote(json, open) + 1;

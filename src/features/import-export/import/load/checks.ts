@@ -188,7 +188,7 @@ async function* windowsOf(
 ): AsyncGenerator<[string, SqlValue[]]> {
   const first = rows > WINDOW_ROWS ? (await layoutOf(cluster, table)).slots[0] : null;
   const key = `c.${quotedName(first ?? '')}`;
-  for (let after: SqlValue[] = []; ; ) {
+  for (let after: SqlValue[] = []; ;) {
     const rest = `${quotedName(table)} AS c WHERE ${after.length > 0 ? `${key} > ?` : '1'}`;
     const [last] = first
       ? await cluster.rows(

@@ -125,7 +125,7 @@ class Script {
       done = end;
     }
     // Of the comments after the last statement, only the last can be incomplete.
-    for (let next = done; next < text.length - 1; ) {
+    for (let next = done; next < text.length - 1;) {
       done = next;
       next = skipBlank(text, done, true, done + 1);
       if (next === done) break;

@@ -118,7 +118,7 @@ export function withoutSchemaRow(sql: string): string {
 /** Returns the case-folded identifiers and keywords of a statement. */
 export function namesIn(sql: string): Set<string> {
   const names = new Set<string>();
-  for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
+  for (const tokens = new Tokens(sql); tokens.token !== '';) {
     if (tokens.kind === 'string' || tokens.kind === 'blob') tokens.next();
     else names.add(foldCase(tokens.name()));
   }
@@ -129,7 +129,7 @@ export function namesIn(sql: string): Set<string> {
 export function patternBytes(sql: string): number {
   let most = 0;
   if (!/like|glob/i.test(sql)) return most;
-  for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
+  for (const tokens = new Tokens(sql); tokens.token !== '';) {
     if (!/^(like|glob)$/i.test(tokens.next())) continue;
     tokens.take('(');
     if (tokens.token[0] === "'") most = Math.max(most, utf8Length(tokens.name()));

@@ -90,7 +90,7 @@ export async function freePagesOf(pages: Pages): Promise<Map<number, number>> {
       throw damaged(pages.name, `its list of free pages is invalid at page ${page}`);
     free.set(page, used);
   };
-  for (let page = pages.header.getUint32(HEADER.freelistTrunk); page !== 0; ) {
+  for (let page = pages.header.getUint32(HEADER.freelistTrunk); page !== 0;) {
     const trunk = await pages.read(page);
     const used = 8 + 4 * headerField(trunk, 4);
     add(page, used);

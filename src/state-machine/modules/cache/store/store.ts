@@ -236,7 +236,7 @@ export class Store implements CacheStore {
   }
 
   #expire(max: number): void {
-    for (let left = max; left > 0 && this.nextEnd <= this.now; ) {
+    for (let left = max; left > 0 && this.nextEnd <= this.now;) {
       const segment = this.#segments.firstToExpire()!;
       const endsAt = segment.expiry!.at;
       for (let at = segment.first; at < segment.length && left > 0; at = segment.next(at)) {

@@ -104,7 +104,7 @@ export function actors(
 ): (() => Promise<void>)[] {
   return Array.from({ length: count }, (_, number) => async () => {
     const actor = new Actor(context, `${role} ${number}`);
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       await actor.rest();
       isLast = !context.running;
       await step(actor);

@@ -105,7 +105,7 @@ async function differencesOf(driver, calls, all) {
 /** Removes calls after the first `fixed` ones for as long as the last call still differs. */
 async function shrink(driver, calls, fixed) {
   for (let size = calls.length >> 1; size > 0; size >>= 1) {
-    for (let from = fixed; from + size < calls.length; ) {
+    for (let from = fixed; from + size < calls.length;) {
       const fewer = calls.toSpliced(from, size);
       const { differences } = await differencesOf(driver, fewer, false);
       if (differences[0]?.at === fewer.length - 1) calls = fewer;
