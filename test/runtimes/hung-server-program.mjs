@@ -20,7 +20,8 @@ fs.writeSync = (fd, ...rest) => {
   return writeSync(fd, ...rest);
 };
 syncBuiltinESMExports();
-if (process.env.HUNG_MOUNT) void fs.promises.readFile(`${process.env.DISK}/fifo`);
+if (process.env.HUNG_MOUNT)
+  process.on('SIGTERM', () => void fs.promises.readFile(`${process.env.DISK}/fifo`));
 if (process.env.HANG_AT_SIGNAL)
   process.on('SIGTERM', () => fs.writeFileSync(`${process.env.DISK}/hung`, ''));
 await import('../../dist/node/quorlite.js');

@@ -2,11 +2,17 @@
  * Ends a server's process when a disk hangs. Signal handlers and timers do not run while a file call blocks the main
  * thread, so another thread watches it.
  */
+import files from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { setTimeout } from 'node:timers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
 import type { Logger } from '../../platform/logger.ts';
-import { exitMayBlock, shareBlockingCall } from '../../runtime/servers/blocking-calls.ts';
+import {
+  exitMayBlock,
+  shareBlockingCall,
+  trackBusyThread,
+} from '../../runtime/servers/blocking-calls.ts';
 import { startScriptThread } from '../../runtime/servers/script-thread.ts';
 import { ExitCode } from './command.ts';
 
@@ -43,6 +49,7 @@ export class Watchdog {
 
   constructor(stallMs: number, logger: Logger) {
     this.#logger = logger;
+    trackWholeFileCalls();
     const workerData = { call: shareBlockingCall(), stallMs };
     this.#thread = startScriptThread(SCRIPT, { workerData, env: {} });
     this.#thread?.on('error', ({ message }) =>
@@ -61,6 +68,16 @@ export class Watchdog {
       kill();
     }, ms).unref();
   }
+}
+
+/** Node.js omits these calls from `getActiveResourcesInfo`, although its exit waits for them. */
+function trackWholeFileCalls(): void {
+  if ('Deno' in globalThis || 'Bun' in globalThis) return;
+  for (const name of ['readFile', 'writeFile', 'appendFile'] as const) {
+    const original = files[name] as (...args: unknown[]) => Promise<unknown>;
+    Object.assign(files, { [name]: (...args: unknown[]) => trackBusyThread(original(...args)) });
+  }
+  syncBuiltinESMExports();
 }
 
 /** Call `killAfter` first. A blocked `process.exit` would already have stopped the watchdog. */

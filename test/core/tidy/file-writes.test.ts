@@ -20,6 +20,7 @@ const WRITERS: { readonly [path: string]: string } = {
   'src/tools/cli/shell/history.ts': "the shell's history, which belongs to the client",
   'src/tools/cli/shell/script-file.ts': 'opens for reading',
   'src/tools/cli/types/types.ts': 'generated types',
+  'src/tools/cli/watchdog.ts': 'only counts the calls of other files',
   'src/runtime/local-files.ts': 'only reads',
   'src/runtime/servers/backup-folder.ts': 'backups, which have their own keys',
   'src/runtime/servers/directory-entries.ts': 'opens a directory to sync it',
