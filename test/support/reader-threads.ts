@@ -1,4 +1,4 @@
-/** Reader threads for tests that run the sources: Node 20 runs no TypeScript in a thread, so the entry is bundled. */
+/** Reader threads for tests that run the sources. The entry is bundled once, so that no thread has to strip types. */
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import type {
