@@ -262,7 +262,8 @@ test("reaching the end of SQLite's own stack is a result", () => {
     damaged(() => {}),
   );
   onTestFinished(() => machine.close());
-  expect(applyNext(machine, GOOD)).toMatchObject([CORRUPT]);
+  const error = { code: 'SQL_NOT_ALLOWED', outcome: 'not-applied' };
+  expect(applyNext(machine, GOOD)).toMatchObject([{ ok: false, error }]);
 });
 
 test('a migration with an id beyond 2^53 fails later migrations', () => {
