@@ -13,9 +13,9 @@ interface AsyncAtomics {
   waitAsync(words: Int32Array, index: number, value: number, ms: number): { value: unknown };
 }
 
-/** Bun sets this property while its timers are fake. */
+/** The global function has this property while Bun's timers are fake. */
 function isFaked(): boolean {
-  return (startNative as { clock?: boolean }).clock === true;
+  return (globalThis.setTimeout as { clock?: boolean }).clock === true;
 }
 
 /** A timer that never keeps the process alive, which the test runner does. */
