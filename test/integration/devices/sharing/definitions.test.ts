@@ -180,7 +180,7 @@ test('the tables of sharing are internal, like that of migrations', async () => 
   const introspected = (await kysely.introspection.getTables()).map(({ name }) => name);
   for (const table of ['quorlite_migrations', 'quorlite_sharing', 'quorlite_groups']) {
     expect(types).not.toContain(table);
-    expect(introspected).toContain(table);
+    expect(introspected).not.toContain(table);
     expect(await codeOf(db.query(`SELECT * FROM ${table}`))).toBe('OK');
     for (const verb of ['DELETE FROM', 'DROP TABLE'])
       expect(await codeOf(db.execute(`${verb} ${table}`))).toBe('SQL_NOT_ALLOWED');
