@@ -20,6 +20,8 @@ for program in "$node" "$(command -v env)" "$(command -v flock)"; do
   cp "$program" "$root/usr/bin/"
   ldd "$program" | grep -o '/[^ ]*' | xargs cp --parents -t "$root"
 done
+# The loader needs its cache for a library outside the default directories.
+if [ -f /etc/ld.so.cache ]; then cp /etc/ld.so.cache "$root/etc/"; fi
 for licence in "${node%/bin/node}/LICENSE" /usr/share/doc/libc6/copyright /usr/share/doc/libstdc++6/copyright \
   /usr/share/doc/coreutils/copyright /usr/share/doc/util-linux/copyright; do
   if [ -f "$licence" ]; then install -D -m 644 "$licence" "$root$licence"; fi
