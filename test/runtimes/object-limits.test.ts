@@ -221,6 +221,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`the strict profile ${MISSING_WORKERD}`,
         variables: () => ({ ...LIMIT, QUORLITE_CPU_MS: '0' }),
       });
       await worker.post('/v1/execute', { sql: 'CREATE TABLE t (a)' });
+      await strictProfile(worker, { stopsDate: 1 });
       for (let i = 0; i < 24; i++) await worker.post('/v1/execute', { sql: work(500) });
       const writes = (await strictProfile(worker)).cpuMs;
       await worker.kill();

@@ -7,6 +7,8 @@ export interface StrictSettings {
   readonly cpuMs: number;
   /** 1 if an alarm renews the CPU time, as Cloudflare's FAQ says. Its table of limits names only requests and messages. */
   readonly alarmsRenew: 0 | 1;
+  /** 1 if the date stands still, so that the speed of the test machine cannot make a checkpoint due. */
+  readonly stopsDate: 0 | 1;
   /** The memory of the isolate. */
   readonly memoryBytes: number;
   readonly seed: number;
@@ -21,6 +23,7 @@ export interface StrictSettings {
 export const STRICT_DEFAULTS: StrictSettings = {
   cpuMs: 30_000,
   alarmsRenew: 1,
+  stopsDate: 0,
   memoryBytes: 128 * 1024 * 1024,
   seed: 1,
   resetRate: 0,

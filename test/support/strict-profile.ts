@@ -89,10 +89,14 @@ function patch(
 
 // I/O and the clock.
 
+function advanceDate(): void {
+  if (!settings.stopsDate) now = realNow();
+}
+
 /** Code continues after I/O. `timePassed` is false where the platform may not have waited for anything. */
 function resume(life: Life | null, timePassed = true): void {
   current = life;
-  if (timePassed) now = realNow();
+  if (timePassed) advanceDate();
   if (life === null) return;
   checkMemory();
   if (life.generation < memoryResets) reset(life, 'memory');
@@ -313,7 +317,7 @@ export function strictObject(Base: Loose): unknown {
     constructor(ctx: Loose, env: Loose) {
       const life: Life = { ctx, cpuMs: 0, generation: memoryResets };
       current = life;
-      now = realNow();
+      advanceDate();
       patchBindings(env);
       patch(ctx.storage.sql, 'exec', (exec, ...args) => {
         current = life;
