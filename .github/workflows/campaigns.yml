@@ -51,7 +51,7 @@ jobs:
         if: ${{ matrix.names == 'platforms' }}
         run: |
           apt-get install --yes --no-install-recommends wine wine64 qemu-user libstdc++6-arm64-cross
-          curl --fail --location --output /opt/node.exe https://nodejs.org/dist/v22.22.2/win-x64/node.exe
+          curl --fail --location --output /opt/node.exe https://nodejs.org/dist/v26.15.1/win-x64/node.exe
           echo WINDOWS_NODE=/opt/node.exe >>"$GITHUB_ENV"
       - run: npm ci
       - run: npm run campaigns -- ${{ matrix.names }} --minutes ${{ inputs.minutes }}

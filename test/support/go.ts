@@ -10,7 +10,7 @@ export const NO_GO: boolean = !process.env['CI'] && !works('go', ['version']);
 /** Builds the module in `source` into the directory `target`, and returns the program's path. */
 export async function buildGo(source: string, target: string): Promise<string> {
   const program = join(target, 'program');
-  const env = { ...process.env, GOTOOLCHAIN: 'local', CGO_ENABLED: '0' };
+  const env = { ...process.env, CGO_ENABLED: '0' };
   await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', program], {
     cwd: source,
     env,

@@ -5,10 +5,11 @@
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { lineOf } from './cli.ts';
 import { works } from './small-disk.ts';
+import { ROOT } from './source.ts';
 import { cacheEntry } from './user-cache.ts';
 
 /** Whether the moto tests are skipped. Always false in CI. */
@@ -17,6 +18,7 @@ export const NO_PYTHON: boolean = !process.env['CI'] && !works('python3', ['-c',
 export const INSTALL_MS = 600_000;
 
 const REQUIREMENTS = join(import.meta.dirname, 'moto-requirements.txt');
+const DESCRIBE = 'import json, sys; print(json.dumps([sys.executable, sys.version]))';
 
 /**
  * Creates a bucket, and a key with the permissions that the guide lists. Exits when its standard
@@ -55,16 +57,19 @@ export async function pythonEnvironment(
   requirements: string = REQUIREMENTS,
   options: readonly string[] = [],
 ): Promise<NodeJS.ProcessEnv> {
-  const { stdout: version } = await promisify(execFile)('python3', ['-VV']);
+  const { stdout } = await promisify(execFile)('python3', ['-c', DESCRIBE], { cwd: ROOT });
+  const [python, version] = JSON.parse(stdout) as [string, string];
   const folder = cacheEntry('python', [version, readFileSync(requirements, 'utf8'), ...options]);
   if (!existsSync(folder)) {
     const own = `${folder}-${process.pid}`;
     const flags = ['--quiet', '--no-compile', ...options, '--target', own, '-r', requirements];
-    await promisify(execFile)('python3', ['-m', 'pip', 'install', ...flags]);
+    await promisify(execFile)(python, ['-m', 'pip', 'install', ...flags]);
     // Another test file may have installed it first.
     await rename(own, folder).catch(() => rm(own, { recursive: true }));
   }
-  return { PATH: process.env['PATH'], PYTHONPATH: folder, AWS_EC2_METADATA_DISABLED: 'true' };
+  // Outside the repository, `.python-version` would not select this interpreter.
+  const PATH = dirname(python) + delimiter + process.env['PATH'];
+  return { PATH, PYTHONPATH: folder, AWS_EC2_METADATA_DISABLED: 'true' };
 }
 
 /** Starts moto on a free local port. */

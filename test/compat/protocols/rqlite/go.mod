@@ -1,6 +1,6 @@
 // gorqlite, whose own tests clients.test.ts runs.
 module quorlite/test/rqlite
 
-go 1.21
+go 1.27
 
 require github.com/rqlite/gorqlite v0.0.0-20261020015727-7224ce2bd419
