@@ -262,7 +262,9 @@ test("reaching the end of SQLite's own stack is a result", () => {
     damaged(() => {}),
   );
   onTestFinished(() => machine.close());
-  const error = { code: 'SQL_NOT_ALLOWED', outcome: 'not-applied' };
+  // The engine determines whether its first allocation is in a compilation, which is refused, or in a run.
+  const sqliteCode = expect.toBeOneOf(['SQLITE_AUTH', 'SQLITE_CORRUPT']);
+  const error = { sqliteCode, outcome: 'not-applied' };
   expect(applyNext(machine, GOOD)).toMatchObject([{ ok: false, error }]);
 });
 
