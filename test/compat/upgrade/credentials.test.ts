@@ -32,7 +32,10 @@ test('a webhook message that 0.3 sent is retried unchanged, and the next one nam
   // The receiver's URL is stored, so no server of this test can have it.
   const receiver = vi.spyOn(globalThis, 'fetch').mockImplementation(async (url, init) => {
     const request = new Request(url, init);
-    messages.push({ id: request.headers.get('webhook-id'), body: await request.text() });
+    const id = request.headers.get('webhook-id');
+    // Test files share their process, so the request may be from an earlier one.
+    if (id === null) return new Response(null, { status: 503 });
+    messages.push({ id, body: await request.text() });
     return new Response();
   });
   onTestFinished(() => receiver.mockRestore());

@@ -31,7 +31,6 @@ describe('unmodified rqlite clients', { timeout: INSTALL_MS }, () => {
       const packages = ['github.com/rqlite/gorqlite', 'github.com/rqlite/gorqlite/stdlib'];
       const env = {
         ...process.env,
-        GOTOOLCHAIN: 'local',
         CGO_ENABLED: '0',
         GORQLITE_TEST_URL: `http://go:${SECRET}@${follower.host}`,
       };
