@@ -50,6 +50,11 @@ async function run(cwd: string, command: readonly string[], variables = {}): Pro
   return stdout + stderr;
 }
 
+/** A busy machine can make a query slow. Only a fake clock can make it take minutes. */
+function expectNoWarning(output: string): void {
+  expect(output.replace(/^.*"event":"slow query".*"ms":\d{1,5},.*$/gm, '')).not.toMatch(/warn/i);
+}
+
 /** `header` must define `test`, and `timers` with the runner's functions. */
 function testFile(header: string, when: string, fakes = '', hasSockets = true): string {
   return `${header}
@@ -90,7 +95,7 @@ test('Vitest', { timeout: 240_000 }, async () => {
     'run',
   ]);
   expect(output).toMatch(/Tests +10 passed/);
-  expect(output).not.toMatch(/warn/i);
+  expectNoWarning(output);
 });
 
 test('Jest', { timeout: 240_000 }, async () => {
@@ -107,7 +112,7 @@ test('Jest', { timeout: 240_000 }, async () => {
   const flags = ['--experimental-vm-modules', '--no-warnings'];
   const output = await run(cwd, [process.execPath, ...flags, jest, '--runInBand']);
   expect(output).toMatch(/Tests: +8 passed/);
-  expect(output).not.toMatch(/warn/i);
+  expectNoWarning(output);
 });
 
 test.skipIf(bun.missing)('Bun', { timeout: 240_000 }, async () => {
@@ -129,7 +134,7 @@ test.skipIf(bun.missing)('Bun', { timeout: 240_000 }, async () => {
   for (const [file, count] of Object.entries({ import: 3, use: 3, date: 1, sessions: 2 })) {
     const output = await run(cwd, [...bun.command, 'test', `./${file}.test.js`]);
     expect(output).toContain(` ${count} pass`);
-    expect(output).not.toMatch(/warn/i);
+    expectNoWarning(output);
   }
 });
 
