@@ -38,6 +38,7 @@ const SCRIPT_PACKAGES = [
   '@noble/hashes',
   '@zip.js/zip.js',
   'hono',
+  'lossless-json',
   're2js',
   'smol-toml',
   'ws',

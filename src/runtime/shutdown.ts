@@ -21,7 +21,10 @@ export interface Lifecycle {
 }
 
 export function createLifecycle(service: NodeService, hooks: ShutdownHooks): Lifecycle {
-  const { promise: stopped, resolve: settle } = Promise.withResolvers<QuorliteError | null>();
+  let settle: (failure: QuorliteError | null) => void = () => {};
+  const stopped = new Promise<QuorliteError | null>((resolve) => {
+    settle = resolve;
+  });
   service.whenFailed?.(settle);
   let stopping: Promise<void> | null = null;
   async function stop(): Promise<void> {

@@ -252,7 +252,7 @@ export class TransactionGate implements WriteGate {
     else this.#begin(request);
   }
 
-  /** The log would refuse the commit after its transaction has ended. Now its sender can still repeat it in a new session. */
+  /** The log would refuse the commit after its transaction has ended. While it is open, its sender can repeat the commit in a new session. */
   #requireSession({ body, session }: Command): void {
     const { stateMachine, raft } = this.#host.replica;
     // A new leader may not have applied the opening of the session.

@@ -87,8 +87,16 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     ? import('../../features/devices/browser/offline-driver.ts')
     : null;
   const userCode = config.observe ? import('./tabs/same-user.ts') : null;
-  const { promise: begun, resolve: started, reject: failed } = Promise.withResolvers<void>();
-  const { promise: stopped, resolve: settle } = Promise.withResolvers<QuorliteError | null>();
+  let started: () => void = () => {};
+  let failed: (error: QuorliteError) => void = () => {};
+  const begun = new Promise<void>((resolve, reject) => {
+    started = resolve;
+    failed = reject;
+  });
+  let settle: (error: QuorliteError | null) => void = () => {};
+  const stopped = new Promise<QuorliteError | null>((resolve) => {
+    settle = resolve;
+  });
   const canFreeze = isPage() && 'onfreeze' in Reflect.get(globalThis, 'document');
   const standby = inWorker && isDurable && canFreeze ? new Standby() : undefined;
   const retained: Retained = {};

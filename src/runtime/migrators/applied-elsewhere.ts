@@ -57,13 +57,13 @@ export function refuseOtherTable({ tool, table, files }: Ledger, { tools }: Reco
  */
 export async function refuseUnknownRows(ledger: Ledger, { tools }: Records): Promise<void> {
   const { tool, table, files } = ledger;
-  if (tool === 'Prisma') return;
+  const others = tools.filter((one) => one.tool !== tool && one.tool !== 'Prisma');
+  if (tool === 'Prisma' || others.length === 0) return;
   const stems = new Set(files.map(({ name }) => stemOf(name)));
   const hashes = new Set(await Promise.all(files.map(({ sql }) => sha256Of(sql))));
   const isKnown = ({ name, hash }: Entry): boolean =>
     stems.has(stemOf(name ?? '')) || hashes.has(hash ?? '');
-  const otherTool = tool === 'Drizzle' ? 'Wrangler' : 'Drizzle';
-  const other = tools.find((one) => one.tool === otherTool && !one.entries.every(isKnown));
+  const other = others.find(({ entries }) => !entries.every(isKnown));
   if (other === undefined) return;
   throw new QuorliteError(
     'MIGRATION_MISMATCH',

@@ -1,10 +1,11 @@
 /**
  * Preserves large integers and numbers such as `5.0` in requests. `JSON.parse` rounds integers
- * beyond 2^53 and reads `5.0` as 5. A reviver gets the source text but is slow, so only a body with such
- * numbers is parsed a second time here.
+ * beyond 2^53 and reads `5.0` as 5, and not every runtime gives a reviver the source text. A body
+ * with such numbers is therefore parsed a second time here.
  */
 import { badRequest } from '../../util/error.ts';
 import { INT64_MAX, INT64_MIN, type Real } from '../value.ts';
+import { parseWithNumbers } from './source-numbers.ts';
 
 /** A whole number written with a point or an exponent. Only the parser creates instances. */
 export class WholeReal implements Real {
@@ -26,12 +27,11 @@ const INT64_CHARS = 20;
  * readExactly('[5, 5.0, 1234567890123456789]'); // [5, WholeReal 5, 1234567890123456789n]
  */
 export function readExactly(text: string): unknown {
-  return JSON.parse(text, (_, value: unknown, context?: { readonly source: string }) =>
-    typeof value === 'number' ? exactNumber(value, context!.source) : value,
-  );
+  return parseWithNumbers(text, exactNumber);
 }
 
-function exactNumber(value: number, source: string): number | bigint | WholeReal {
+function exactNumber(source: string): number | bigint | WholeReal {
+  const value = Number(source);
   const isSafe = Number.isSafeInteger(value) && !Object.is(value, -0);
   if (/[.eE]/.test(source)) return isSafe ? new WholeReal(value) : value;
   if (isSafe || value === 0) return value;

@@ -1,5 +1,5 @@
 import * as fc from 'fast-check';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { exactJson, readContent, type ValueEncoding, writeContent } from './content.ts';
 
 function roundTrip(value: unknown, encoding?: ValueEncoding): unknown {
@@ -55,18 +55,6 @@ describe('the json encoding', () => {
         expect(readContent(json)).toEqual(JSON.parse(json));
       }),
     );
-  });
-
-  test('refuses to round an integer in a browser that gives a reviver no source text', () => {
-    const { parse } = JSON;
-    const spy = vi
-      .spyOn(JSON, 'parse')
-      .mockImplementation((text, revive) =>
-        parse(text, revive && ((key, value) => revive(key, value))),
-      );
-    onTestFinished(() => spy.mockRestore());
-    expect(readContent('[9007199254740991]')).toEqual([9007199254740991]);
-    expect(() => readContent('[9007199254740993]')).toThrow('would round a large integer');
   });
 
   test('keeps the digits of integers that other writers stored', () => {

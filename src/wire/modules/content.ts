@@ -1,5 +1,6 @@
 /** Converts cache values and topic events to and from their stored form: bytes, or a JSON string. */
 import { badRequest, QuorliteError } from '../../util/error.ts';
+import { parseWithNumbers } from '../json/source-numbers.ts';
 import type { SqlValue } from '../value.ts';
 import { fromTagged, isTaggable, kindOf, toTagged } from './structured.ts';
 
@@ -89,20 +90,15 @@ function refuseLoss(this: { [key: string]: unknown }, key: string, value: unknow
 /** The opposite of `writeContent`. An integer that a number would round is returned as a bigint. */
 export function readContent<T>(content: SqlValue, encoding?: ValueEncoding): T {
   if (typeof content !== 'string') return content as T;
-  const value: unknown = JSON.parse(content, LONG_INTEGER.test(content) ? exactInteger : undefined);
+  let value: unknown = JSON.parse(content);
+  if (LONG_INTEGER.test(content)) value = parseWithNumbers(content, exactNumber);
   return (encoding === 'structured' ? fromTagged(value) : value) as T;
 }
 
-/** A reviver for `JSON.parse`. Whatever `JSON.stringify` wrote for a number is read as that number again, however large. */
-function exactInteger(_: string, value: unknown, context?: { readonly source: string }): unknown {
-  if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
-  if (context === undefined) {
-    throw new QuorliteError('NOT_SUPPORTED', 'this runtime would round a large integer in JSON', {
-      hint: 'update the browser, or store the integer as a string',
-    });
-  }
-  const { source } = context;
-  return INTEGER.test(source) && String(value) !== source ? BigInt(source) : value;
+/** Whatever `JSON.stringify` wrote for a number is read as that number again, however large. */
+function exactNumber(source: string): number | bigint {
+  const number = Number(source);
+  return INTEGER.test(source) && String(number) !== source ? BigInt(source) : number;
 }
 
 /** Like `JSON.stringify` for parsed JSON, but writes a bigint as its digits. `replace` may substitute each value first. */

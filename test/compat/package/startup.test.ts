@@ -60,7 +60,14 @@ test("the bundle imports no package except the application's ORM", () => {
 
 test('the bundle has the licences of its packages', () => {
   const notices = readFileSync(join(FOLDER, 'LICENSES.txt'), 'utf8');
-  for (const name of ['ws', '@noble/hashes', '@noble/curves', 'saxes', '@exodus/bytes'])
+  for (const name of [
+    'ws',
+    '@noble/hashes',
+    '@noble/curves',
+    'saxes',
+    '@exodus/bytes',
+    'lossless-json',
+  ])
     expect(notices).toMatch(new RegExp(`^===== ${name} [^=]+=====[^=]+Copyright`, 'm'));
 });
 
