@@ -8,7 +8,7 @@ type Call = ActionCall<Sharing> & { id: number };
 const REASONS: Record<string, string> = {
   FORBIDDEN: 'You can no longer change that list.',
   EXPECTATION_FAILED: 'It was removed meanwhile.',
-  CONFLICT: 'It needs an earlier change that was not saved.',
+  CONFLICT: 'The list has changed meanwhile, or an earlier change was not saved.',
   ABORTED: 'You discarded it.',
 };
 

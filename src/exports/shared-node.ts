@@ -8,7 +8,6 @@ export type {
 } from '../config/backup-config.ts';
 export type { TlsConfig } from '../config/tls-config.ts';
 export type {
-  ConflictingWrite,
   HoldReason,
   OfflineCalls,
   OfflineClient,

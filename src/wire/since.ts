@@ -203,3 +203,5 @@ export const largeStatements = 8;
 export const followerQuorums = 8;
 /** A table cannot be dropped within an hour after its copy, if that would discard a change or child rows. */
 export const recentCopies = 8;
+/** An uploaded write has the row counts that it had on its device, and is rejected if the cluster's differ. */
+export const seenCounts = 8;

@@ -5,11 +5,14 @@
  *     uint number of writes
  *     …    writes: uint sequence, uint time, 16 B seed, u8 kind, blob body
  *
+ * From feature level 8, the body of some kinds begins with a list of row counts. They are inside the blob, so that every
+ * level finds the same boundaries between writes.
+ *
  * The result is one row with one blob: the encoded outcome of each write, as a list of blobs. It may cover only the
  * first writes.
  */
 
-import type { ByteReader } from './bytes.ts';
+import { ByteReader, ByteWriter } from './bytes.ts';
 import { BLOB, type Layout, list, record, TEXT, UINT } from './layout.ts';
 import * as Since from './since.ts';
 
@@ -86,10 +89,13 @@ export interface UploadedWrite {
   readonly isRejected: boolean;
   /** From feature level 4: after any rejection, the upload ends before this write, so that the device can withdraw it. */
   readonly isDependent?: boolean;
+  /** From feature level 8: the rows that each statement changed on the device. */
+  readonly seen?: readonly number[] | undefined;
   readonly body: Uint8Array;
 }
 
-const KIND = { ordinary: 0, rejected: 1, dependent: 2 } as const;
+const KIND = { ordinary: 0, rejected: 1, dependent: 2, counted: 3, countedDependent: 4 } as const;
+const COUNTS = /* @__PURE__ */ list(UINT);
 
 export const BOOLEAN: Layout<boolean> = {
   write: (out, value) => out.u8(Number(value)),
@@ -109,12 +115,20 @@ export const UPLOAD_HEAD: Layout<UploadHead> = /* @__PURE__ */ record({
 });
 
 export const UPLOADED_WRITES: Layout<readonly UploadedWrite[]> = /* @__PURE__ */ list({
-  write(out, { sequence, time, seed, isRejected, isDependent, body }) {
+  write(out, { sequence, time, seed, isRejected, isDependent, seen, body }) {
     out.uint(sequence);
     out.uint(time);
     out.raw(seed);
-    out.u8(isRejected ? KIND.rejected : isDependent ? KIND.dependent : KIND.ordinary);
-    out.blob(body);
+    if (isRejected || seen === undefined) {
+      out.u8(isRejected ? KIND.rejected : isDependent ? KIND.dependent : KIND.ordinary);
+      out.blob(body);
+      return;
+    }
+    const counted = new ByteWriter(body.length + 16);
+    COUNTS.write(counted, seen);
+    counted.raw(body);
+    out.u8(isDependent ? KIND.countedDependent : KIND.counted);
+    out.blob(counted.view());
   },
   read: (input) => readUploadedWrite(input),
 });
@@ -125,6 +139,13 @@ export function readUploadedWrite(input: ByteReader, level: number = Infinity): 
   const time = input.uint();
   const seed = input.raw(WRITE_SEED_BYTES);
   const kind = input.u8();
+  if ((kind === KIND.counted || kind === KIND.countedDependent) && level >= Since.seenCounts) {
+    const counted = new ByteReader(input.blob());
+    const seen = COUNTS.read(counted);
+    const body = counted.bytes.subarray(counted.at);
+    const isDependent = kind === KIND.countedDependent;
+    return { sequence, time, seed, isRejected: false, isDependent, seen, body };
+  }
   const isDependent = kind === KIND.dependent && level >= Since.dependentOfflineWrites;
   const isRejected = kind !== KIND.ordinary && !isDependent;
   return { sequence, time, seed, isRejected, isDependent, body: input.blob() };

@@ -248,7 +248,6 @@ function inScope(
     ...clients.sync,
     onStatus: listeners.track('onStatus', clients.sync.onStatus),
     onRejected: listeners.track('onRejected', clients.sync.onRejected),
-    onConflict: listeners.track('onConflict', clients.sync.onConflict),
   };
   return { client: { ...client, sync }, online: scope.wrap(clients.online), sync } as OfflineNode;
 }

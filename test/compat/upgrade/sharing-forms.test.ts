@@ -43,29 +43,27 @@ async function start(serve: typeof startNode, startDevice: typeof startNode) {
   });
   onTestFinished(device.shutdown);
   await device.client.ready();
-  const conflicts: unknown[] = [];
-  device.sync.onConflict((conflict) => void conflicts.push(conflict));
   await device.client.act('create', { group: ADA, name: 'A' });
   await (await device.client.act('add', { group: ADA, id: 'a', text: '' })).confirmed;
   await server.client.execute("INSERT INTO pins VALUES ('a')");
   const { confirmed } = await device.client.act('drop', { group: ADA, id: 'a' });
   expect(await confirmed).toMatchObject({ rowsAffected: 0 });
   expect(await server.client.query('SELECT * FROM pins')).toEqual([]);
-  return { device, conflicts };
+  return { device };
 }
 
 test.each(['device', 'server'])(
   'a released %s works under such a definition',
   async (released) => {
     const old = (await releasedPackage(NEWEST_RELEASE)).startNode;
-    const { device, conflicts } = await (released === 'device'
+    const { device } = await (released === 'device'
       ? start(startNode, old)
       : start(old, startNode));
     await device.online.act('found', { group: groupKey('ada', 2), name: 'B' });
     await expect
       .poll(() => device.client.queryColumn('SELECT name FROM lists ORDER BY 1'))
       .toEqual(['A', 'B']);
-    expect(conflicts).toEqual([]);
+    expect(await device.sync.rejected()).toEqual([]);
   },
   240_000,
 );

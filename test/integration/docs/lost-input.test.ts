@@ -49,7 +49,7 @@ test('a rejected write is shown, and dismissed only by the user', async () => {
   const statements = [{ sql: 'UPDATE notes SET text = ?', params: ['a long note'] }];
   const write = { id: 7, statements, error: new Error('rejected') };
   const onRejected = (listener: (write: object) => void) => listener(write);
-  const sync = { onRejected, onConflict() {}, dismiss };
+  const sync = { onRejected, dismiss };
   await run(sample(OFFLINE, 'dismiss('), { sync, node: { sync }, showNotice });
   expect(dismiss).not.toHaveBeenCalled();
   const [text, { onClose }] = showNotice.mock.calls[0]!;

@@ -26,6 +26,7 @@ import { checkArguments, type Values } from './arguments.ts';
 import { Fence } from './fence.ts';
 import { chargeAction, StorageError } from './quota.ts';
 import { demand, type Rule, type Rules } from './rules.ts';
+import { CountConflict, countConflict } from './seen-counts.ts';
 import { rulesOf } from './stored-rules.ts';
 import { meterOf } from './user-meter.ts';
 
@@ -49,11 +50,13 @@ export const afterActions: WeakMap<CommandContext, AfterAction> = new WeakMap();
 /**
  * `context.input` is positioned after the op code. `uploader` is the subject of the enclosing upload. `counted` receives
  * the row count of each statement, unless the action stays on the servers, because those counts could reveal unshared data.
+ * They are compared with `seen`, the counts of the call on its device.
  */
 export function* runAction(
   context: CommandContext,
   uploader?: string,
   counted?: RowCount[],
+  seen?: readonly number[],
 ): Sliced<OperationResult> {
   let isDevice = false;
   try {
@@ -71,7 +74,7 @@ export function* runAction(
     // The definition alone decides which tables an action reaches.
     context.scope = '';
     const result = yield* slicedSavepoint(context, 'txn', () =>
-      runFenced(context, rules, name, values, counted),
+      runFenced(context, rules, name, values, counted, seen),
     );
     return { type: 'statement', result };
   } catch (error) {
@@ -85,6 +88,7 @@ function* runFenced(
   name: string,
   values: Values,
   counted: RowCount[] | undefined,
+  seen: readonly number[] | undefined,
 ): Sliced<StatementResult> {
   const rule = rules.actions.get(name)!;
   const fence = new Fence(context.writer, rules, rule, values, counted !== undefined);
@@ -116,6 +120,9 @@ function* runFenced(
     fence.close();
     meterOf(context).hostSteps += fence.growth.steps;
   }
+  const actual = counted?.map(([, count]) => count) ?? [];
+  const conflict = seen && countConflict(seen, actual, () => rule.statements);
+  if (conflict) throw conflict;
   chargeAction(context, rules, values.get('user') as string, fence.growth);
   afterActions.get(context)?.(context, rule, values);
   return returned;
@@ -229,7 +236,8 @@ export function isFull(error: unknown): boolean {
 
 /** SQLite's messages quote names and values that the user may not see. The text of a RAISE is meant for the user. */
 export function redacted(error: unknown): unknown {
-  if (isOfResources(error) || error instanceof StorageError) return error;
+  const isForUser = error instanceof StorageError || error instanceof CountConflict;
+  if (isForUser || isOfResources(error)) return error;
   const { code, sqliteCode, message, hint } = publicError(error);
   if (sqliteCode === 'SQLITE_CONSTRAINT_TRIGGER')
     return new QuorliteError(code, message, { sqliteCode });

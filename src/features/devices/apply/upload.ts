@@ -57,10 +57,12 @@ import {
   type UploadHead,
 } from '../../../wire/upload.ts';
 import { resultNotKept } from '../../../wire/upload-results.ts';
+import { statementsOf } from '../offline/write-forms.ts';
 import { cleanUsage } from './clean-usage.ts';
 import { eraseUploads, expireUploads, onlyTimeOf } from './erase-uploads.ts';
 import { expireEpochs } from './expire-epochs.ts';
 import { repeatedRejection, skippedRejection, storedRejection } from './rejections.ts';
+import { countConflict, countsIn } from './seen-counts.ts';
 
 /** The results of an epoch's last upload are retained up to this size per 1,024 writes, in case its response is lost. */
 const RETAINED_RESULT_BYTES = 32 * 1024;
@@ -86,8 +88,8 @@ export interface UploadPolicy {
   readonly code: number;
   /** Whether a write chooses its random values and the time in its ids. Otherwise they are the entry's. */
   readonly trustsSeeds: boolean;
-  /** Runs the write at `context.input`, in a savepoint. Returns its encoded outcome. */
-  run(): Sliced<Uint8Array>;
+  /** Runs the write at `context.input`, in a savepoint. Returns its encoded outcome. See `UploadedWrite.seen`. */
+  run(seen: readonly number[] | undefined): Sliced<Uint8Array>;
   /** Whether an error fails the whole upload, instead of rejecting its write. */
   delays(error: unknown): boolean;
   /** Precedes the first new write if `quorlite_uploads` exists. It throws to refuse the upload. */
@@ -179,7 +181,7 @@ function runCleaningStep(context: CommandContext, step: CleaningStep): CleaningR
 /** Returns the encoded outcome of a write whose body ends at offset `end` of the entry. */
 function* runWrite(
   context: CommandContext,
-  { sequence, time, seed, isRejected, body }: UploadedWrite,
+  { sequence, time, seed, isRejected, seen, body }: UploadedWrite,
   end: number,
   position: number,
   isOptimistic: boolean,
@@ -217,9 +219,11 @@ function* runWrite(
   const op = input.u8();
   context.textAt = input.at + 1;
   const isUnprotected = isOptimistic && op === Op.execute;
+  const check = seen && countChecker(seen, body);
   try {
-    if (policy) return yield* policy.run();
-    const result = isUnprotected ? runExecute(context) : yield* runInSavepoint(context, op);
+    if (policy) return yield* policy.run(seen);
+    const result = isUnprotected ? runExecute(context) : yield* runInSavepoint(context, op, check);
+    if (isUnprotected) check?.(result);
     return encodeOutcome({ ok: true, index: 0, result });
   } catch (thrown) {
     if (isCrash(thrown)) context.crashedPart = position;
@@ -239,13 +243,30 @@ function statementSeeder(context: CommandContext): () => void {
   };
 }
 
-function runInSavepoint(context: CommandContext, op: number): Sliced<OperationResult> {
-  // Transactions and atomic batches open their own.
-  if (op === Op.txn) return runTxn(context);
-  if (op === Op.batch) return runBatch(context);
-  // biome-ignore lint/correctness/useYield: a single statement does not yield
+/** Throws to reject the write that has this result. */
+type Check = (result: OperationResult) => void;
+
+function countChecker(seen: readonly number[], operation: Uint8Array): Check {
+  return (result) => {
+    // The device's checks of random keys follow the write's own statements.
+    const actual = countsIn(result).slice(0, seen.length);
+    const conflict = countConflict(seen, actual, () => statementsOf(operation));
+    if (conflict !== null) throw conflict;
+  };
+}
+
+function runInSavepoint(
+  context: CommandContext,
+  op: number,
+  check: Check | undefined,
+): Sliced<OperationResult> {
+  const runMany = op === Op.txn ? runTxn : op === Op.batch ? runBatch : null;
+  // Transactions and atomic batches open their own, but have released it before a check.
+  if (runMany && !check) return runMany(context);
   return slicedSavepoint(context, 'write', function* () {
-    return runExecute(context);
+    const result = runMany ? yield* runMany(context) : runExecute(context);
+    check?.(result);
+    return result;
   });
 }
 

@@ -81,18 +81,13 @@ export interface QueuedWrite {
   readonly args?: ActionArgs;
 }
 
-/** A write that the cluster rejected, an edit that changed no row there, or a write that `discard` removed. */
+/** A write that the cluster rejected, for example because it would change other rows there, or that `discard` removed. */
 export interface RejectedWrite extends QueuedWrite {
-  /** The reason. Its `outcome` is `not-applied`, unless `discard` removed a write that may have been sent. */
+  /**
+   * The reason. Its `outcome` is `not-applied`, unless `discard` removed a write that may have been sent, or a cluster below
+   * feature level 8 applied it to another number of rows.
+   */
   readonly error: QuorliteError;
-}
-
-/** A write that the cluster applied, but to a different number of rows than the device. */
-export interface ConflictingWrite extends QueuedWrite {
-  /** The `rowsAffected` of each statement on the device. */
-  readonly expected: readonly number[];
-  /** The `rowsAffected` of each statement in the cluster. */
-  readonly actual: readonly number[];
 }
 
 /**
@@ -114,11 +109,6 @@ export interface Sync<S extends SharingDefinition = SharingDefinition> {
    * Returns a function that removes the listener.
    */
   onRejected(listener: (write: WithCall<RejectedWrite, S>) => void): () => void;
-  /**
-   * Calls `listener` for each write that changed another number of rows in the cluster, such as a DELETE of a row that
-   * was already gone. It includes the writes of the last minute. Returns a function that removes the listener.
-   */
-  onConflict(listener: (write: ConflictingWrite) => void): () => void;
   /** Lists this user's writes that wait for the cluster, oldest first. */
   pending(options?: CallOptions): Promise<WithCall<QueuedWrite, S>[]>;
   /** Lists this user's rejected writes that have not been dismissed, oldest first. */

@@ -38,7 +38,7 @@ import {
   type WritePosition,
 } from '../../../wire/upload.ts';
 import { epochPrefix, startOfEpoch } from '../../../wire/upload-epochs.ts';
-import { changedNothing, lostEdit } from './conflicts.ts';
+import { checkedOutcome } from './conflicts.ts';
 import type { HoldReason, SharedDataStatus } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
 import { type Author, Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
@@ -80,7 +80,7 @@ export type DeviceOptions = Pick<
 };
 type Done = (error: QuorliteError | null) => void;
 
-export type Runner = Pick<WriteRunner, 'rebase' | 'runFirst' | 'isEdit'>;
+export type Runner = Pick<WriteRunner, 'rebase' | 'runFirst' | 'statementsOf'>;
 
 /** What a replica with only one user's rows adds to `ObserverInside` (`sharing/device/replica.ts`). */
 export interface DeviceSharing {
@@ -424,14 +424,10 @@ export class Device implements ObserverFollower {
     const time = this.#wallMs;
     for (const [at, uploaded] of outcomes.entries()) {
       const write = writes[at]!;
-      const outcome = explained(write, uploaded);
-      const isLost = changedNothing(write, outcome) && this.#runner.isEdit(write.operation);
-      const isApplied = outbox.settle({
-        id: write.id,
-        index,
-        time,
-        outcome: isLost ? lostEdit() : outcome,
-      });
+      const outcome = checkedOutcome(write, explained(write, uploaded), () =>
+        this.#runner.statementsOf(write.operation),
+      );
+      const isApplied = outbox.settle({ id: write.id, index, time, outcome });
       // A late response may confirm a write that a restore has already removed from the replica.
       if (!isApplied || index < this.index) this.#isDirty = true;
     }

@@ -7,7 +7,7 @@
 import { QuorliteError } from '../../../util/error.ts';
 import { ByteReader } from '../../../wire/bytes.ts';
 import { BLOB, type Layout, list, record, TEXT, UINT } from '../../../wire/layout.ts';
-import { decodeOutcome, readError, writeError } from '../../../wire/result.ts';
+import { readError, writeError } from '../../../wire/result.ts';
 import { BOOLEAN, OUTCOMES } from '../../../wire/upload.ts';
 import type { HoldReason, SyncStatus } from './contract.ts';
 
@@ -105,16 +105,6 @@ export function isSameStatus(a: SharedStatus, b: SharedStatus): boolean {
   );
 }
 
-/** The `rowsAffected` of each statement in an encoded outcome; null if it has no result. */
-export function rowCounts(encoded: Uint8Array): number[] | null {
-  const outcome = decodeOutcome(encoded);
-  if (!outcome.ok) return null;
-  const { result } = outcome;
-  const parts =
-    result.type === 'statements' ? result.results : 'result' in result ? [result.result] : [];
-  return parts.map((part) => ('error' in part ? 0 : part.rowsAffected));
-}
-
 export interface ListedWrite {
   readonly id: number;
   readonly time: number;
@@ -148,7 +138,7 @@ export interface Calls {
     { version: string; client: string; first: number; last: number },
     { through: number; outcomes: readonly ClientOutcome[] },
   ];
-  /** Returns a result page of the list `pending`, `rejected` or `conflicts`, with ids above `after`. An empty page is the last. */
+  /** Returns a result page of the list `pending` or `rejected`, with ids above `after`. An empty page is the last. */
   list: [{ list: string; after: number }, readonly ListedWrite[]];
   dismiss: [{ id: number }, object];
   resume: [object, object];

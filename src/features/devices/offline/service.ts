@@ -6,7 +6,6 @@ import type { Deadline } from '../../../util/deadline.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../../util/error.ts';
 import { encode, type Layout } from '../../../wire/layout.ts';
 import { encodeOutcome } from '../../../wire/result.ts';
-import { comparableOutcomes, isConflict } from './conflicts.ts';
 import { Device, type DeviceOptions, RETAIN_MS } from './device.ts';
 import type { SettledWrite, Write } from './outbox.ts';
 import {
@@ -248,21 +247,17 @@ export class OfflineService {
   }
 
   #list(list: string, after: number): ListedWrite[] {
-    const { pending, rejected, applied, owner } = this.#device.outbox;
+    const { pending, rejected, owner } = this.#device.outbox;
     const page: ListedWrite[] = [];
     let bytes = 0;
+    // A tab of release 0.7 also asks for the list `conflicts`.
     const all: Map<number, Write | SettledWrite> =
-      list === 'pending' ? pending : list === 'rejected' ? rejected : applied;
+      list === 'pending' ? pending : list === 'rejected' ? rejected : new Map();
     for (const [id, one] of all) {
       if (id <= after || !this.#device.shows('write' in one ? one.author : owner)) continue;
       const write = 'write' in one ? one.write : one;
-      const { time, operation } = write;
-      const settled = 'write' in one ? one.settlement.outcome : NO_OUTCOME;
-      const [provisional, outcome] =
-        all === applied
-          ? comparableOutcomes(write.provisional, settled)
-          : [write.provisional, settled];
-      if (all === applied && !isConflict(provisional, outcome)) continue;
+      const { time, operation, provisional } = write;
+      const outcome = 'write' in one ? one.settlement.outcome : NO_OUTCOME;
       page.push({ id, time, operation, provisional, outcome });
       bytes += operation.length + provisional.length + outcome.length;
       if (page.length === PAGE_WRITES || bytes >= PAGE_BYTES) break;

@@ -24,7 +24,7 @@ import { decodeOperation, statementsIn } from '../../../wire/operation-reader.ts
 import { type CommandOutcome, decodeOutcome } from '../../../wire/result.ts';
 import { MAX_UPLOAD_WRITES } from '../../../wire/upload.ts';
 import type { ActionArgs } from '../sharing/wire/definition-calls.ts';
-import type { ConflictingWrite, QueuedWrite, RejectedWrite, Sync, SyncStatus } from './contract.ts';
+import type { QueuedWrite, RejectedWrite, Sync, SyncStatus } from './contract.ts';
 import {
   CALL_PREFIX,
   CALLS,
@@ -37,7 +37,6 @@ import {
   type NodeStatus,
   READ_PREFIX,
   type Reply,
-  rowCounts,
   STOP_AT_UNKNOWN_NAME,
   WATCH_MS,
 } from './protocol.ts';
@@ -76,10 +75,9 @@ interface Waiting {
   schemaProblem?: string | null;
 }
 
-/** A listener for the writes of one of the node's lists. */
+/** A listener for rejected writes. */
 interface Subscription {
-  readonly list: 'rejected' | 'conflicts';
-  readonly deliver: (write: ListedWrite) => unknown;
+  readonly deliver: (write: RejectedWrite) => unknown;
   /** All writes up to this id have been delivered. */
   after: number;
   isFetching: boolean;
@@ -142,9 +140,7 @@ export class SyncClient {
         this.#statusListeners.add(own);
         return () => void this.#statusListeners.delete(own);
       },
-      onRejected: (listener) => this.#subscribe('rejected', (write) => listener(asRejected(write))),
-      onConflict: (listener) =>
-        this.#subscribe('conflicts', (write) => listener(asConflicting(write))),
+      onRejected: (listener) => this.#subscribe(listener),
       pending: async (options) => (await this.#list('pending', 0, options)).map(asQueued),
       rejected: async (options) => (await this.#list('rejected', 0, options)).map(asRejected),
       dismiss: async (id, options) => {
@@ -466,25 +462,24 @@ export class SyncClient {
     }
   }
 
-  #subscribe(list: Subscription['list'], deliver: Subscription['deliver']): () => void {
-    const subscription = { list, deliver, after: 0, isFetching: false };
+  #subscribe(deliver: Subscription['deliver']): () => void {
+    const subscription = { deliver, after: 0, isFetching: false };
     this.#subscriptions.add(subscription);
     void this.#fetch(subscription);
     return () => void this.#subscriptions.delete(subscription);
   }
 
   async #fetch(subscription: Subscription): Promise<void> {
-    const newest = (): number =>
-      this.#node?.[subscription.list === 'rejected' ? 'lastRejected' : 'lastApplied'] ?? 0;
+    const newest = (): number => this.#node?.lastRejected ?? 0;
     if (subscription.isFetching) return;
     subscription.isFetching = true;
     try {
       for (let through = newest(); through > subscription.after; through = newest()) {
-        const writes = await this.#list(subscription.list, subscription.after);
+        const writes = await this.#list('rejected', subscription.after);
         subscription.after = Math.max(through, writes.at(-1)?.id ?? 0);
         for (const write of writes)
           if (this.#subscriptions.has(subscription))
-            void this.#notify(() => subscription.deliver(write));
+            void this.#notify(() => subscription.deliver(asRejected(write)));
       }
     } catch {
       // The next status starts another attempt.
@@ -556,13 +551,5 @@ function asRejected(write: ListedWrite): RejectedWrite {
   return {
     ...asQueued(write),
     error: (outcomeOf(write.outcome, 0) as { error: QuorliteError }).error,
-  };
-}
-
-function asConflicting(write: ListedWrite): ConflictingWrite {
-  return {
-    ...asQueued(write),
-    expected: rowCounts(write.provisional)!,
-    actual: rowCounts(write.outcome)!,
   };
 }

@@ -11,8 +11,10 @@ import { backoff } from '../../../util/retry.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import { Op, writeOperation } from '../../../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../../../wire/result.ts';
+import * as Since from '../../../wire/since.ts';
 import { MAX_LARGE_UPLOAD_WRITES, MAX_UPLOAD_WRITES, OUTCOMES } from '../../../wire/upload.ts';
 import { resultBlob } from '../../../wire/upload-results.ts';
+import { seenCounts } from './conflicts.ts';
 import { neededWriteRejected } from './keys/given-keys.ts';
 import type { Outbox, Write } from './outbox.ts';
 import { decode } from './protocol.ts';
@@ -43,7 +45,7 @@ const CAUSED_BY_WRITES: readonly ErrorCode[] = [
 
 export interface UploaderOptions {
   readonly outbox: Outbox;
-  readonly observer: Pick<ObserverInside, 'send' | 'sendLink'>;
+  readonly observer: Pick<ObserverInside, 'send' | 'sendLink' | 'machine'>;
   readonly timers: Timers;
   now(): number;
   /** A number from 0 to 1. */
@@ -147,6 +149,7 @@ export class Uploader {
   #send(writes: readonly Write[], rejection: QuorliteError | null): void {
     const { outbox, observer, now } = this.#options;
     const { cluster, user, after } = outbox.owner;
+    const sendsCounts = observer.machine.level >= Since.seenCounts;
     const out = new ByteWriter();
     writeOperation(out, {
       op: 'upload',
@@ -160,6 +163,7 @@ export class Uploader {
           seed,
           isRejected: error !== null,
           isDependent: needsFrom(writes[0]!, write),
+          seen: sendsCounts ? seenCounts(write) : undefined,
           body: error ? encodeOutcome({ ok: false, index: 0, error }) : uploaded,
         };
       }),

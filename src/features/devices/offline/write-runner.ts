@@ -11,7 +11,7 @@ import { isQueueable, Op, type Statement } from '../../../wire/operation.ts';
 import { decodeOutcome } from '../../../wire/result.ts';
 import { seedsEachStatement } from '../../../wire/upload.ts';
 import type { TracedStatement } from '../apply/row-trace.ts';
-import { isUpdate } from './conflicts.ts';
+import type { CountedStatement } from '../apply/seen-counts.ts';
 import { computedKeys, type KeyColumn } from './keys/computed-keys.ts';
 import { GivenKeys } from './keys/given-keys.ts';
 import { refuseHiddenRowids, withPendingRowids } from './keys/hidden-rowids.ts';
@@ -71,9 +71,8 @@ export class WriteRunner {
     this.#pendingKeys.retain(this.#outbox.pending, writes);
   }
 
-  /** Whether the write must be rejected if it changes nothing in the cluster. A DELETE or an ignored INSERT loses no input. */
-  isEdit(operation: Uint8Array): boolean {
-    return statementsOf(operation).some(isUpdate);
+  statementsOf(operation: Uint8Array): readonly CountedStatement[] {
+    return statementsOf(operation);
   }
 
   /** Throws the refusal or the error of the write, which then has no effect. */

@@ -94,7 +94,7 @@ export class Oracle {
   explainRejection(id: string, code: string): string {
     const { call, steps } = must(this.#calls.get(id));
     this.exclude(id, `it was rejected with ${code}`);
-    if (code === 'CONFLICT' && call.action !== 'ping') return 'a rejected key';
+    if (code === 'CONFLICT' && call.action !== 'ping') return 'a rejected key or a row count';
     const reason = this.#steps
       .slice(steps - 1)
       .map((state) => refusalOf(call, state))

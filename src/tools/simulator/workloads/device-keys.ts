@@ -97,7 +97,7 @@ export class KeyRounds {
     const mayRefuse = <T>(call: Promise<T>) => attempt(this.#context, call, ['NOT_SUPPORTED']);
     const tasks = await mayRefuse(
       db.txn([
-        { sql: `${COPY} RETURNING id, title`, params: [round] },
+        { sql: `${COPY} RETURNING id, title`, params: [round], expect: { minRowsAffected: 0 } },
         { sql: "INSERT INTO device_tasks (title) VALUES ('last') RETURNING id, title" },
       ]),
     );
@@ -144,7 +144,8 @@ export class KeyRounds {
     }
     const { engineSwitches } = context.conditions;
     for (const { statements, error } of await sync.rejected()) {
-      if (/device_names/.test(statements[0]!.sql)) continue;
+      // The other client takes the name, and adds a step that the edit has not seen.
+      if (/device_names|UPDATE device_steps/.test(statements[0]!.sql)) continue;
       const [round] = Object.values(statements[0]!.params ?? []);
       const mayMove = this.#reordered.has(round) || engineSwitches === true;
       demand(error.code === 'CONFLICT' && mayMove, () => `a needless rejection: ${error.message}`);

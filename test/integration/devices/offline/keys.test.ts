@@ -5,7 +5,13 @@ import { loadSqljsEngine } from '../../../../wasm/load/sqljs-node.ts';
 import { ANY_SIZE, errorOf, offlineWith, withDevice } from '../../../support/offline.ts';
 
 const REFUSED = { code: 'NOT_SUPPORTED', outcome: 'not-applied' };
-const MOVED = { code: 'CONFLICT', outcome: 'not-applied' };
+/** The message tells it from a conflict of row counts. */
+const MOVED = {
+  code: 'CONFLICT',
+  outcome: 'not-applied',
+  message: expect.stringContaining('a key that it generated'),
+};
+const ANY_COUNT = { expect: { minRowsAffected: 0 } };
 const TEMPLATE = `CREATE TABLE template (title TEXT, place INTEGER, UNIQUE (place, title));
   INSERT INTO template VALUES ('build', 1), ('test', 2), ('ship', 3)`;
 const REORDER = "UPDATE template SET place = 0 WHERE title = 'ship'";
@@ -67,7 +73,7 @@ describe('random keys stay with their rows', () => {
       CREATE TRIGGER log AFTER UPDATE ON todos BEGIN INSERT INTO history (todo, was) VALUES (OLD.id, OLD.title); END`,
     );
     const next = '(SELECT count(*) FROM template)';
-    const copy = await db.execute(`${COPY} RETURNING id, title`);
+    const copy = await db.txn([{ sql: `${COPY} RETURNING id, title`, ...ANY_COUNT }]);
     await db.execute(`INSERT INTO tasks (title, place) VALUES (?, ${next}), ('y', ${next})`, ['x']);
     await db.execute("INSERT INTO tasks (title, place) SELECT 'z', max(place) + 1 FROM template");
     await db.execute(
@@ -78,14 +84,18 @@ describe('random keys stay with their rows', () => {
     await db.execute("INSERT OR IGNORE INTO labels VALUES (uuid4(), 'red'), (uuid4(), 'blue')");
     const linked = await db.txn([
       { sql: "INSERT INTO tasks (title) VALUES ('p'), ('q') RETURNING id" },
-      { sql: 'INSERT INTO links SELECT ?, title FROM template', params: [ref(0, 'id')] },
+      {
+        sql: 'INSERT INTO links SELECT ?, title FROM template',
+        params: [ref(0, 'id')],
+        ...ANY_COUNT,
+      },
     ]);
-    await db.execute('UPDATE template SET place = random()');
+    await db.txn([{ sql: 'UPDATE template SET place = random()', ...ANY_COUNT }]);
     const keys = await db.query(KEYS);
     await server.batch(`INSERT INTO template VALUES ('later', 4); UPDATE todos SET title = 'theirs';
       INSERT INTO labels VALUES ('1', 'red'); ALTER TABLE tasks ADD extra DEFAULT 5`);
     expect(await upload()).toEqual([]);
-    expect((await copy.confirmed).rows.slice(0, 3)).toEqual(copy.rows);
+    expect((await copy.confirmed)[0]!.rows.slice(0, 3)).toEqual(copy[0]!.rows);
     expect([linked.length, (await linked.confirmed).length]).toEqual([2, 2]);
     expect(await server.query(KEYS)).toEqual(expect.arrayContaining(keys));
   });

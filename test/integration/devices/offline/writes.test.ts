@@ -1,10 +1,7 @@
 /** Tests queued writes and their rebase, in virtual time. */
 import { describe, expect, test } from 'vitest';
 import { ref } from '../../../../src/client/ref.ts';
-import type {
-  ConflictingWrite,
-  RejectedWrite,
-} from '../../../../src/features/devices/offline/contract.ts';
+import type { RejectedWrite } from '../../../../src/features/devices/offline/contract.ts';
 import { forgetLog } from '../../../support/compact-log.ts';
 import { resultsOf } from '../../../support/live.ts';
 import {
@@ -16,6 +13,7 @@ import {
   TALLY,
   withDevice,
 } from '../../../support/offline.ts';
+import type { ServedClusterOptions } from '../../../support/virtual-clients.ts';
 
 describe('a write without a connection', () => {
   test('is counted as pending or rejected in every status, also if a response is lost', async () => {
@@ -277,21 +275,79 @@ describe('a rejected write', () => {
   });
 });
 
-test('a write that changes another number of rows is reported as a conflict, or rejected with expect', async () => {
-  const { server, device, db, sync, pass } = await withDevice(ANY_SIZE);
-  await db.execute(ADD, ['b', 'two']);
-  await (await db.execute(ADD, ['a', 'one'])).confirmed;
-  await device.disconnect();
-  const conflicts: ConflictingWrite[] = [];
-  sync.onConflict((write) => conflicts.push(write));
-  const sql = 'UPDATE todos SET done = 1';
-  await db.execute(sql);
-  const strict = await db.txn([{ sql, expect: { rowsAffected: 2 } }]);
-  await server.execute("DELETE FROM todos WHERE id = 'a'");
-  device.reconnect();
-  expect(await errorOf(strict.confirmed)).toMatchObject({ code: 'EXPECTATION_FAILED' });
-  await pass(100);
-  expect(conflicts).toMatchObject([{ statements: [{ sql }], expected: [2], actual: [1] }]);
+describe('a write that changes another number of rows in the cluster', () => {
+  const ALL_DONE = 'UPDATE todos SET done = 1';
+  const DONE = 'SELECT id FROM todos WHERE done ORDER BY id';
+
+  async function withTodos(options: ServedClusterOptions = ANY_SIZE) {
+    const parts = await withDevice(options);
+    await parts.db.execute(ADD, ['a', 'one']);
+    await (await parts.db.execute(ADD, ['b', 'two'])).confirmed;
+    await parts.device.disconnect();
+    return parts;
+  }
+
+  test.each([
+    ['fewer', "DELETE FROM todos WHERE id = 'a'", ['b', 'later']],
+    ['more', "INSERT INTO todos (id, title) VALUES ('c', '')", ['a', 'b', 'c', 'later']],
+  ])('is rejected whole and kept, if they are %s', async (_, meanwhile, ids) => {
+    const { server, device, db } = await withTodos();
+    const add = "INSERT INTO todos (id, title) VALUES ('part', '')";
+    await db.execute(ALL_DONE);
+    await db.execute('INSERT INTO tally SELECT 0 FROM todos');
+    await db.txn([{ sql: add }, { sql: ALL_DONE }]);
+    await db.batch(`INSERT INTO tally VALUES (7); ${ALL_DONE} WHERE length(id) = 1`);
+    await db.execute(ADD, ['later', '']);
+    await server.execute(meanwhile);
+    const { sync } = await device.reload();
+    device.reconnect();
+    await device.synced();
+    const error = { code: 'CONFLICT', outcome: 'not-applied', retryable: false };
+    expect(await sync.rejected()).toMatchObject([
+      { statements: [{ sql: ALL_DONE }], error },
+      { error },
+      { error: { ...error, statement: 1 } },
+      { error: { ...error, statement: 1 } },
+    ]);
+    expect(await server.queryColumn(IDS)).toEqual(ids);
+    expect(await server.queryColumn(DONE)).toEqual([]);
+    expect(await server.queryColumn(TALLY)).toEqual([0]);
+  });
+
+  test('may delete fewer rows, but not more', async () => {
+    const { server, device, db } = await withTodos();
+    const unseen = await db.execute('DELETE FROM todos WHERE done');
+    const fewer = await db.execute("DELETE FROM todos WHERE id IN ('a', 'b')");
+    await server.batch(`DELETE FROM todos WHERE id = 'a';
+      INSERT INTO todos (id, title, done) VALUES ('c', '', 1)`);
+    device.reconnect();
+    expect(await errorOf(unseen.confirmed)).toMatchObject({ code: 'CONFLICT' });
+    expect(await fewer.confirmed).toMatchObject({ rowsAffected: 1 });
+    expect(await server.queryColumn(IDS)).toEqual(['c']);
+  });
+
+  test('is judged only by its own expect, if it has one', async () => {
+    const { server, device, db } = await withTodos();
+    const strict = await db.txn([{ sql: ALL_DONE, expect: { rowsAffected: 2 } }]);
+    const any = await db.txn([{ sql: ALL_DONE, expect: { minRowsAffected: 0 } }]);
+    await server.execute(ADD, ['c', '']);
+    device.reconnect();
+    expect(await errorOf(strict.confirmed)).toMatchObject({ code: 'EXPECTATION_FAILED' });
+    expect(await any.confirmed).toMatchObject([{ rowsAffected: 3 }]);
+  });
+
+  test('is applied below feature level 8, but still kept as rejected', async () => {
+    const { server, device, db, sync } = await withTodos({ size: 1, featureLevel: { 1: 7 } });
+    await db.execute(ALL_DONE);
+    await db.execute("DELETE FROM todos WHERE id = 'a'");
+    await server.execute("DELETE FROM todos WHERE id = 'a'");
+    device.reconnect();
+    await device.synced();
+    expect(await sync.rejected()).toMatchObject([
+      { statements: [{ sql: ALL_DONE }], error: { code: 'CONFLICT', outcome: 'applied' } },
+    ]);
+    expect(await server.queryColumn(DONE)).toEqual(['b']);
+  });
 });
 
 test('an edit of a deleted row is kept as a rejected write, but a write that loses no input is not', async () => {

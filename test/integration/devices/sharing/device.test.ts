@@ -33,7 +33,15 @@ const DEFINITION: SharingDefinition = {
   },
   actions: {
     ...LISTS.actions,
-    bump: { allow: ['owner'], run: ['UPDATE items SET done = done + 1 WHERE list = :group'] },
+    bump: {
+      allow: ['owner'],
+      run: [
+        {
+          sql: 'UPDATE items SET done = done + 1 WHERE list = :group',
+          expect: { minRowsAffected: 0 },
+        },
+      ],
+    },
     profile: {
       allow: 'self',
       args: { name: 'text' },

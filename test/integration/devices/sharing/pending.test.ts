@@ -1,6 +1,5 @@
-/** What a shared device shows of its pending actions, and which of them it reports as conflicts. */
+/** What a shared device shows of its pending actions, and which of them the cluster rejects as conflicts. */
 import { describe, expect, test } from 'vitest';
-import type { ConflictingWrite } from '../../../../src/features/devices/offline/contract.ts';
 import type {
   SharingAction,
   SharingDefinition,
@@ -66,6 +65,10 @@ const DEFINITION: SharingDefinition = {
     edit: action('id', [EDIT]),
     editTwo: action('id other', [EDIT, 'SELECT 1', EDIT.replace(':id', ':other')]),
     editAll: action('', ["UPDATE items SET text = 'x'"], ['items']),
+    editAny: {
+      allow: ['owner'],
+      run: [{ sql: "UPDATE items SET text = 'any'", expect: { minRowsAffected: 0 } }],
+    },
     put: action('id', ['REPLACE INTO items (id, list) VALUES (:id, :group)']),
     dropTask: action('id', [
       'DELETE FROM tasks WHERE id = :id',
@@ -179,42 +182,44 @@ test("a cascade that resets the change feed also reaches the other group's devic
 });
 
 describe('conflicts', () => {
-  /** Reconnects, and returns the rejections, and the conflicts before that of a last call, which always has one. */
-  async function reported({
-    device,
-    server,
-  }: Awaited<ReturnType<typeof offline>>): Promise<string[]> {
-    const { client, sync } = device.node;
-    const conflicts: ConflictingWrite[] = [];
-    sync.onConflict((conflict) => void conflicts.push(conflict));
-    await client.act('clear', { group: 'c' });
-    await server.execute("DELETE FROM items WHERE id = 'c1'");
+  /** Reconnects, and returns the rejections. */
+  async function reported({ device }: Awaited<ReturnType<typeof offline>>): Promise<string[]> {
     await device.drain();
-    await device.until(() => conflicts.at(-1)?.action === 'clear');
-    return [
-      ...(await sync.rejected()).map(({ action, error }) => `${action} ${error.code}`),
-      ...conflicts
-        .slice(0, -1)
-        .map(({ action, expected, actual }) => `${action} ${expected} ${actual}`),
-    ];
+    const rejected = await device.node.sync.rejected();
+    return rejected.map(({ action, error }) => `${action} ${error.code} ${error.outcome}`);
   }
 
-  test('an edit of a deleted row is rejected, or else reported for its statement, also after a lost response', async () => {
+  function conflicts(...actions: string[]): string[] {
+    return actions.map((action) => `${action} CONFLICT not-applied`);
+  }
+
+  test('a call that edits fewer rows is rejected whole, also after a lost response', async () => {
     const setup = await offline();
     const { client, server, device } = setup;
     await client.act('edit', { group, id: 'a1' });
-    await client.act('move', { group, id: 'a2', to: 'b' });
-    await client.act('add', { group, id: 'a2', text: '' });
     await client.act('add', { group, id: 'a3', text: '' });
-    const { confirmed } = await client.act('editTwo', { group, id: 'a3', other: 'a1' });
-    await server.execute("DELETE FROM items WHERE list = 'a'");
+    await client.act('editTwo', { group, id: 'a3', other: 'a1' });
+    await client.act('move', { group, id: 'a2', to: 'b' });
+    await client.act('clear', { group: 'c' });
+    await server.execute("DELETE FROM items WHERE list IN ('a', 'c')");
     let losses = 1;
     device.intercept = (kind, bytes) => (kind === 'upload' && losses-- > 0 ? null : bytes);
-    expect(await reported(setup)).toEqual(['edit CONFLICT', 'move 1 0', 'editTwo 1,0,1 1,0,0']);
-    expect(await confirmed).toMatchObject({ rowsAffected: 0, rows: [] });
+    expect(await reported(setup)).toEqual(conflicts('edit', 'editTwo', 'move'));
+    expect(await server.queryValue("SELECT text FROM items WHERE id = 'a3'")).toBe('');
   });
 
-  test("triggers, cascades, REPLACE and other groups' rows cause no report", async () => {
+  test('a call that changes more rows is rejected, unless its statement has an expect', async () => {
+    const setup = await offline();
+    const { client, server } = setup;
+    await client.act('editAny', { group });
+    const { confirmed } = await client.act('clear', { group });
+    await server.execute("INSERT INTO items (id, list) VALUES ('a3', 'a')");
+    expect(await reported(setup)).toEqual(conflicts('clear'));
+    await expect(confirmed).rejects.toThrow('is 3 in the cluster, and was 2 on the device');
+    expect(await server.queryValue("SELECT count(*) FROM items WHERE text = 'any'")).toBe(3);
+  });
+
+  test("triggers, cascades, REPLACE and other groups' rows cause no rejection", async () => {
     const setup = await offline();
     const { client, server } = setup;
     await client.act('editAll', { group });
@@ -228,7 +233,7 @@ describe('conflicts', () => {
     expect(await server.queryValue("SELECT text FROM items WHERE id = 'b1'")).toBe('x');
   });
 
-  test('after a release, changed statements are reported only if they changed nothing', async () => {
+  test('after a release, the new statements must change as many rows as one of the old ones', async () => {
     const setup = await offline();
     const { client, server } = setup;
     await client.act('edit', { group, id: 'a1' });
@@ -237,7 +242,7 @@ describe('conflicts', () => {
     await server.execute("DELETE FROM items WHERE id = 'a2'");
     const actions = { ...DEFINITION.actions, edit: action('id', ['SELECT 1', EDIT]) };
     await server.share({ ...DEFINITION, version: 2, actions });
-    expect(await reported(setup)).toEqual(['edit CONFLICT', 'editTwo 1,0,1 1,0,0']);
+    expect(await reported(setup)).toEqual(conflicts('edit', 'editTwo'));
   });
 });
 

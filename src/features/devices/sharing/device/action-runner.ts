@@ -9,7 +9,7 @@ import { ByteWriter } from '../../../../wire/bytes.ts';
 import { Op, writeOperation } from '../../../../wire/operation.ts';
 import { decodeOutcome } from '../../../../wire/result.ts';
 import type { TracedStatement } from '../../apply/row-trace.ts';
-import { isUpdate } from '../../offline/conflicts.ts';
+import type { CountedStatement } from '../../apply/seen-counts.ts';
 import type { Runner } from '../../offline/device.ts';
 import { GivenKeys } from '../../offline/keys/given-keys.ts';
 import { refuseHiddenRowids } from '../../offline/keys/hidden-rowids.ts';
@@ -127,13 +127,10 @@ export class ActionRunner implements Runner {
     return { operation: write.operation, provisional, needs: needs.length > 0 ? needs : undefined };
   }
 
-  /** An action with `unfenced` may have changed rows that its counts omit. */
-  isEdit(operation: Uint8Array): boolean {
+  statementsOf(operation: Uint8Array): readonly CountedStatement[] {
     const { name } = decodeAction(operation);
-    const actions = this.#state.schema?.definition.actions ?? {};
-    if (!Object.hasOwn(actions, name)) return false;
-    const action = actions[name]!;
-    return !action.unfenced?.length && statementsOfAction(action).some(isUpdate);
+    const actions = this.#replica().schema?.definition.actions ?? {};
+    return Object.hasOwn(actions, name) ? statementsOfAction(actions[name]!) : [];
   }
 
   #currentSchema(): Schema {
