@@ -27,6 +27,8 @@ import { commonLevel, ownLevels } from './feature-levels.ts';
  */
 const ASK_MS = 1000;
 const ASK_MAX_MS = 8000;
+/** So many timeouts in a row are normal before a leader first sends something. */
+const QUIET_TIMEOUTS = 2;
 
 export class Joining {
   readonly #node: Node;
@@ -193,6 +195,9 @@ export class Joining {
       this.#timeouts = error?.code === 'TIMEOUT' ? this.#timeouts + 1 : 0;
       if (!error) return;
       this.#failures++;
+      // The leader responds only when the node has caught up, which may take many timeouts.
+      const isUnderWay = node.replica.raft.leader !== 0 || this.#timeouts <= QUIET_TIMEOUTS;
+      if (error.code === 'TIMEOUT' && isUnderWay) return;
       logger.info('not joined yet', { code: error.code, reason: error.message });
     });
   }

@@ -65,6 +65,8 @@ export class MembershipManager {
   readonly #demoting = new Map<ReplicaId, Task>();
   /** Index of the entry after the last joint membership; Infinity until it is appended. */
   #sealedAt: LogIndex = 0;
+  /** The old voters of the last joint membership that this node saw in its current leadership. */
+  #outgoing: readonly ReplicaId[] | null = null;
 
   constructor(node: Node) {
     this.#node = node;
@@ -72,6 +74,14 @@ export class MembershipManager {
 
   get #raft(): Raft {
     return this.#node.replica.raft;
+  }
+
+  /**
+   * The old voters, until the entry after a joint membership is applied; otherwise null. Before that, this leader may be
+   * the only one to know that the joint membership has ended.
+   */
+  get votersBeforeChange(): readonly ReplicaId[] | null {
+    return this.#node.replica.stateMachine.applied.index < this.#sealedAt ? this.#outgoing : null;
   }
 
   /**
@@ -251,8 +261,10 @@ export class MembershipManager {
    */
   #seal(raft: Raft): boolean {
     const { replica, self } = this.#node;
-    if (raft.membership.outgoing.length > 0) this.#sealedAt = Infinity;
-    else if (this.#sealedAt === Infinity) {
+    if (raft.membership.outgoing.length > 0) {
+      this.#sealedAt = Infinity;
+      this.#outgoing = raft.membership.outgoing;
+    } else if (this.#sealedAt === Infinity) {
       const empty = new Uint8Array(ENTRY_HEADER_BYTES);
       const entry = replica.withRaft((core) => core.propose(empty, EntryKind.empty));
       if (typeof entry === 'string') return false;
@@ -424,6 +436,7 @@ export class MembershipManager {
 
   /** Fails all tasks. Callers retry on the next leader. */
   stop(error: QuorliteError): void {
+    this.#outgoing = null;
     for (const tasks of [this.#joining, this.#removing, this.#demoting]) {
       for (const task of [...tasks.values()]) end(tasks, task, error);
     }

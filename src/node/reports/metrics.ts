@@ -2,6 +2,7 @@
 
 import { clockNumbers } from '../clock/date-watch.ts';
 import type { Metric } from '../contract.ts';
+import { settledVoters } from '../members/settled-voters.ts';
 import type { Node } from '../node.ts';
 import { pageUsage } from '../space/page-usage.ts';
 import { machineNumbers, type Numbers, toMetrics } from './machine-metrics.ts';
@@ -23,7 +24,7 @@ export function nodeMetrics(node: Node): Metric[] {
 
 function raftNumbers(node: Node): Numbers {
   const { raft, stateMachine, applyBacklog } = node.replica;
-  const { voters, learners } = raft.membership;
+  const voters = settledVoters(node);
   return {
     raft_term: raft.term,
     raft_is_leader: raft.role === 'leader' ? 1 : 0,
@@ -35,7 +36,7 @@ function raftNumbers(node: Node): Numbers {
     raft_voters: voters.length,
     raft_voters_reachable: voters.filter((id) => id === node.self || node.peers.connected(id))
       .length,
-    raft_learners: learners.length,
+    raft_learners: raft.membership.members.length - voters.length,
     raft_candidacies_total: node.elections,
     raft_uncommitted_bytes: raft.uncommittedBytes,
     apply_backlog_entries: applyBacklog,

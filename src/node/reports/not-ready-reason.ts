@@ -2,6 +2,7 @@
 
 import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { lostMajorityNote } from '../members/majority.ts';
+import { awaitsVote } from '../members/settled-voters.ts';
 import type { Node } from '../node.ts';
 
 /** Returns '' if the node is ready. `refusal` is the reason why a connection was refused, or ''. */
@@ -16,7 +17,10 @@ export function notReadyReason(node: Node, refusal: string): string {
     ? node.joining.waiting()
     : node.catchUp.missing(raft, stateMachine.applied.index);
   if (missing === '' && node.replica.isBelowFloor) return belowFloor(node);
-  if (missing === '') return node.availability.problem || (node.volatile?.waiting ?? '');
+  if (missing === '') {
+    const vote = awaitsVote(node) ? 'waiting to become a voter' : '';
+    return node.availability.problem || vote || (node.volatile?.waiting ?? '');
+  }
   const problem = node.peering?.installer.problem;
   return [
     missing,

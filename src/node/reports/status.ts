@@ -8,6 +8,7 @@ import type { MemberInfo } from '../../wire/membership.ts';
 import { knownNumberBinding } from '../../wire/number-binding.ts';
 import type { ClusterStatus, Health, MemberStatus } from '../contract.ts';
 import { memoryRefusal } from '../members/engine-memory.ts';
+import { settledVoters } from '../members/settled-voters.ts';
 import type { Node } from '../node.ts';
 import type { NodePart } from '../part.ts';
 import { ownNote } from '../peers/hello.ts';
@@ -53,7 +54,8 @@ function ownRole(node: Node): RoleName {
   const { raft } = node.replica;
   if (node.failure) return 'unknown';
   if (raft.role === 'leader') return 'leader';
-  if (raft.membership.learners.includes(node.self)) return 'learner';
+  const isMember = raft.membership.members.some(({ replica }) => replica === node.self);
+  if (isMember && !settledVoters(node).includes(node.self)) return 'learner';
   return raft.role === 'follower' ? 'follower' : 'candidate';
 }
 
@@ -61,7 +63,7 @@ function memberStatus(node: Node, { replica, node: id, url }: MemberInfo): Membe
   const { raft } = node.replica;
   const self = replica === node.self;
   const leading = raft.role === 'leader';
-  const voter = raft.membership.voters.includes(replica);
+  const voter = settledVoters(node).includes(replica);
   const progress = leading ? raft.progress().find((one) => one.replica === replica) : undefined;
   const now = node.now();
   const link = node.options.transport.link(replica);
@@ -109,7 +111,7 @@ export function liveness(node: Node): Health {
 }
 
 /**
- * A node is ready if it knows a leader, is a member, and is not shutting down. `reasons` may also
+ * A node is ready if it knows a leader, is a member in its role, and is not shutting down. `reasons` may also
  * contain warnings.
  */
 export function readiness(node: Node): Health {
