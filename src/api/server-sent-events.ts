@@ -47,8 +47,10 @@ export type NextEvents<B> = (
 export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promise<Response> {
   const left = new AbortController();
   const leave = (): void => left.abort();
-  const listening = { ...call, request: new Request(call.request.url, { signal: left.signal }) };
-  const first = (await next(listening, true)) ?? [];
+  const request = new Request(call.request.url, { signal: left.signal });
+  const first = (await next({ ...call, request }, true)) ?? [];
+  // Every listener can resume, so a node that cannot serve closes the stream.
+  const listening = { ...call, request, failover: true };
   let pieces = inPieces([`retry: ${RETRY_MS}\n`, piecesOf(first)]);
   const headers = new Headers({
     'content-type': EVENT_STREAM,

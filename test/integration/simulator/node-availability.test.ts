@@ -146,6 +146,43 @@ test('HTTP requests are handed back only if they opt in and are safe to repeat',
   expect(Math.min(...(await Promise.all(kept)))).toBeGreaterThanOrEqual(5000);
 });
 
+test('event streams close without an opt-in, and an EventSource resumes on another node', async () => {
+  const running = await beforePartition(FOLLOWER);
+  const { cluster, victim, healthy, msOf } = running;
+  const db = cluster.embedded(healthy);
+  await db.settings.set({ changeMs: 60_000 });
+  await running.pass(100);
+  const paths = ['/v1/topics/news/events', '/v1/changes', '/v1/live?sql=SELECT+v+FROM+t'];
+  function listen(id: number, at: number, last?: string): Promise<Response> {
+    const headers = { accept: 'text/event-stream', ...(last && { 'last-event-id': last }) };
+    return Promise.resolve(httpAt(running, id).get(paths[at]!, { headers }));
+  }
+  const streams = await Promise.all([
+    ...paths.map((_, at) => listen(victim, at)),
+    httpAt(running, victim).get('/v1/live', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ sql: 'SELECT v FROM t' }),
+    }),
+  ]);
+  running.cut();
+  const texts = Promise.all(streams.map((response) => response.text()));
+  expect(await msOf(texts)).toBeLessThan(3000);
+  await db.notify('news', 'missed');
+  await db.execute(INSERT, ['missed']);
+  for (const at of paths.keys()) {
+    const last = [...(await texts)[at]!.matchAll(/^id: (.*)$/gm)].at(-1)![1]!;
+    // A balancer may choose the same node again. Any other status would stop an EventSource for good.
+    const again = await listen(victim, at, last);
+    expect(again.status).toBe(200);
+    expect(await again.text()).not.toMatch(/^id:/m);
+    const reader = (await listen(healthy, at, last)).body!.getReader();
+    let text = '';
+    while (!text.includes('missed')) text += new TextDecoder().decode((await reader.read()).value);
+    await reader.cancel();
+  }
+});
+
 test('subscribers and observers leave a follower whose disk hangs', async () => {
   const running = await beforePartition(FOLLOWER, { world: { disk: { syncMs: [30, 30] } } });
   const { cluster, victim, healthy, pass, msOf } = running;
