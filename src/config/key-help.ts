@@ -13,6 +13,7 @@ export const KEY_HELP: { readonly [K in ConfigKey]: string } = {
   engine: 'SQL engine of a new cluster; must be the same on all nodes',
   extraEngines: 'Other SQL engines that the node can run, for an engine switch or for older data',
   secretRaft: 'Shared secret with which nodes authenticate each other',
+  secretRaftAlternate: 'Second secret of the nodes, accepted while secretRaft is rotated',
   secretApi:
     'API secret, which grants full admin access; none if your application or proxy authorizes every request',
   secretApiAlternate: 'Second API secret, accepted while secretApi is rotated',

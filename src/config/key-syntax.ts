@@ -54,6 +54,7 @@ export const KEY_SYNTAX: { readonly [K in ConfigKey]: KeySyntax } = {
   engine: verbatim('sqlite|sqljs|FILE.wasm'),
   extraEngines: list('ENGINE,…', (text) => text),
   secretRaft: SECRET,
+  secretRaftAlternate: SECRET,
   secretApi: verbatim('TEXT|file:PATH|env:NAME|none'),
   secretApiAlternate: SECRET,
   encryptionKey: verbatim('HEX|file:PATH|env:NAME|none'),

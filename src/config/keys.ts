@@ -46,6 +46,7 @@ export const KEY_CHECKS: { readonly [K in ConfigKey]: Check } = {
       ? `must have at most ${MAX_EXTRA_ENGINES} entries`
       : listOf(checkEngine)(value),
   secretRaft: checkSecret,
+  secretRaftAlternate: checkSecret,
   secretApi: (value) => (value === 'none' ? null : checkSecret(value)),
   secretApiAlternate: checkSecret,
   encryptionKey: checkEncryptionKey,

@@ -67,6 +67,8 @@ export interface NodeConfig {
    * Default: `QUORLITE_SECRET_RAFT`.
    */
   readonly secretRaft?: string | undefined;
+  /** A second secret that other nodes may use, for rotating `secretRaft` without downtime. Same format as `secretRaft`. */
+  readonly secretRaftAlternate?: string | undefined;
   /**
    * API secret, which grants full admin access. Setting it makes clients authenticate. Same format as `secretRaft`.
    * A node needs it to be mounted in your server, or to have a URL that is not loopback. `'none'` states that your

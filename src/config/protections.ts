@@ -11,6 +11,7 @@ import type { ResolvedConfig } from './resolved-config.ts';
 export const SECURITY_KEYS: readonly ConfigKey[] = [
   'listenRaft',
   'secretRaft',
+  'secretRaftAlternate',
   'secretApi',
   'secretApiAlternate',
   'encryptionKey',
@@ -88,12 +89,14 @@ export function unprotectedMount(): QuorliteError {
 
 /** Warns of settings that defeat each other, on a node with an HTTP API. */
 export function conflictingProtections(config: ResolvedConfig): string[] {
-  const { secretApi, secretRaft, listen, tls, audit } = config;
+  const { secretApi, secretApiAlternate, listen, tls, audit } = config;
   const warnings: string[] = [];
-  if (secretRaft !== null && [secretApi, config.secretApiAlternate].includes(secretRaft))
+  for (const key of ['secretRaft', 'secretRaftAlternate'] as const) {
+    if (config[key] === null || ![secretApi, secretApiAlternate].includes(config[key])) continue;
     warnings.push(
-      'secretRaft is also an API secret, so its clients can act as nodes: use different secrets',
+      `${key} is also an API secret, so its clients can act as nodes: use different secrets`,
     );
+  }
   if (tls && !tls.auto && tls.cert === null && listen !== null)
     warnings.push(
       'tls has no certificate, so the port of this node is not encrypted: set cert and key, or auto',

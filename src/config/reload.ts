@@ -9,8 +9,12 @@ export const RELOADABLE: readonly string[] = [
   'logStatements',
   'slowQueryMs',
   'origins',
+  'secretRaft',
+  'secretRaftAlternate',
   'secretApi',
   'secretApiAlternate',
+  'tls.secret',
+  'tls.secretAlternate',
   'checkpoint.bytes',
   'checkpoint.ms',
   'limits.maxNesting',
@@ -41,15 +45,21 @@ type Values = { [name: string]: unknown };
 export function applyReload(running: ResolvedConfig, next: ResolvedConfig): Reloaded {
   const applied: string[] = [];
   const needRestart: string[] = [];
-  // Whether a node authenticates its clients at all is decided when it starts.
-  const switchesAuthentication = (running.secretApi === null) !== (next.secretApi === null);
+  // Whether a node authenticates its peers and its clients at all is decided when it starts.
+  const switched = (['secretRaft', 'secretApi'] as const).filter(
+    (key) => (running[key] === null) !== (next[key] === null),
+  );
   function take(to: object, from: object, name: string, path: string): void {
     const value = (from as Values)[name];
     if (isSame((to as Values)[name], value)) return;
-    if (RELOADABLE.includes(path) && !(switchesAuthentication && path.startsWith('secretApi'))) {
+    if (RELOADABLE.includes(path) && !switched.some((key) => path.startsWith(key))) {
       (to as Values)[name] = value;
       applied.push(path);
     } else needRestart.push(path);
+  }
+  if (running.tls?.auto && next.tls?.auto) {
+    for (const name of ['secret', 'secretAlternate'])
+      take(running.tls, next.tls, name, `tls.${name}`);
   }
   for (const key of CONFIG_KEY_NAMES) {
     if (key !== 'limits' && key !== 'checkpoint') take(running, next, key, key);

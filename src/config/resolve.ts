@@ -56,6 +56,14 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   const listenRaft = config.listenRaft === undefined ? null : parseHostPort(config.listenRaft)!;
   const advertise = resolveAdvertise(config, own, listen);
   const secretRaft = resolveSecret('secretRaft', config.secretRaft, context);
+  const secretRaftAlternate = resolveSecret(
+    'secretRaftAlternate',
+    config.secretRaftAlternate,
+    context,
+  );
+  if (secretRaftAlternate !== null && secretRaft === null) {
+    throw configError('secretRaftAlternate', 'requires secretRaft', context);
+  }
   const isProtectedByApplication = config.secretApi === 'none';
   const secretApi = isProtectedByApplication
     ? null
@@ -85,6 +93,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     engine: config.engine ?? 'sqlite',
     extraEngines: config.extraEngines ?? [],
     secretRaft,
+    secretRaftAlternate,
     secretApi,
     secretApiAlternate,
     isProtectedByApplication,
@@ -122,7 +131,10 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     warnings: [],
   };
   checkBackupEncryption(config, resolved, origins);
-  const spaced = warnOfSpace({ secretRaft, secretApi, secretApiAlternate }, origins);
+  const spaced = warnOfSpace(
+    { secretRaft, secretRaftAlternate, secretApi, secretApiAlternate },
+    origins,
+  );
   return { ...resolved, warnings: [...findWarnings(config, resolved), ...spaced] };
 }
 
@@ -151,6 +163,7 @@ export const MEMBER_ONLY_KEYS: readonly ConfigKey[] = [
   'nodes',
   'listenRaft',
   'secretRaft',
+  'secretRaftAlternate',
   'role',
   'expectExisting',
   'autoHeal',
@@ -338,7 +351,7 @@ function resolveToken({ token }: NodeConfig, context: ResolveContext): ResolvedC
 
 /** Resolves a secret or a reference to one. Returns null if it is not set. */
 function resolveSecret(
-  key: 'secretRaft' | 'secretApi' | 'secretApiAlternate' | 'token',
+  key: 'secretRaft' | 'secretRaftAlternate' | 'secretApi' | 'secretApiAlternate' | 'token',
   given: string | undefined,
   context: ResolveContext,
 ): string | null {

@@ -47,6 +47,7 @@ export interface ResolvedConfig extends EncryptionKeys {
   readonly extraEngines: readonly EngineSource[];
   /** The secrets, with `file:` and `env:` references resolved. */
   readonly secretRaft: string | null;
+  readonly secretRaftAlternate: string | null;
   readonly secretApi: string | null;
   readonly secretApiAlternate: string | null;
   /** Whether `secretApi` is `'none'`: the application or a proxy authorizes every request. */

@@ -51,6 +51,7 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
         ? `interval:${resolved.sync.ms}ms`
         : resolved.sync.mode;
     case 'secretRaft':
+    case 'secretRaftAlternate':
     case 'secretApi':
     case 'secretApiAlternate':
     case 'token':

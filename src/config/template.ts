@@ -24,6 +24,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   sync: '"durable"',
   engine: '"sqlite"',
   extraEngines: '["sqljs"]',
+  secretRaftAlternate: '"file:secret-raft-new"',
   secretApiAlternate: '"file:secret-api-new"',
   encryptionKey: '"none"',
   previousEncryptionKeys: '[]',

@@ -9,6 +9,11 @@ export interface TlsConfig {
    * Default: `secretRaft`.
    */
   readonly secret?: string | undefined;
+  /**
+   * A second secret whose CA is also trusted, for rotating `secret` without downtime.
+   * Default: `secretRaftAlternate`, unless `secret` is set.
+   */
+  readonly secretAlternate?: string | undefined;
   /** Additional host names and IP addresses for the certificates of `auto`, such as that of a load balancer. */
   readonly hosts?: string | readonly string[] | undefined;
   /** This node's certificate, followed by any intermediate certificates. Files are reloaded when they change. */
@@ -32,6 +37,7 @@ export interface ResolvedTls {
   readonly auto: boolean;
   /** The resolved secret; null unless `auto` is set. */
   readonly secret: string | null;
+  readonly secretAlternate: string | null;
   readonly hosts: readonly string[];
   readonly cert: string | null;
   readonly key: string | null;

@@ -18,6 +18,7 @@ type Read = (value: unknown, refuse: (problem: string) => never) => unknown;
 const MEMBERS: { readonly [K in keyof TlsConfig]-?: Read } = {
   auto: flag,
   secret: text,
+  secretAlternate: text,
   hosts,
   cert: text,
   key: text,
@@ -36,6 +37,7 @@ export function resolveTls(
   given: unknown,
   context: ResolveContext = {},
   secretRaft: string | null = null,
+  secretRaftAlternate: string | null = null,
 ): ResolvedTls {
   const table = tableOf(given, context);
   const members = Object.entries(MEMBERS).map(([name, read]) => [
@@ -47,7 +49,11 @@ export function resolveTls(
   const tls: ResolvedTls = Object.fromEntries(members);
   const problem = contradiction(tls);
   if (problem !== null) throw configError('tls', problem, context);
-  return tls.auto ? { ...tls, secret: secretOf(tls.secret, secretRaft, context) } : tls;
+  if (!tls.auto) return tls;
+  const secret = secretOf(tls, 'secret', secretRaft, context);
+  const inherited = tls.secret === null ? secretRaftAlternate : null;
+  if (tls.secretAlternate === null && inherited === null) return { ...tls, secret };
+  return { ...tls, secret, secretAlternate: secretOf(tls, 'secretAlternate', inherited, context) };
 }
 
 /** Whether the node has a certificate. Otherwise `tls` only configures trust. */
@@ -67,7 +73,7 @@ export function withTls(
   context: ResolveContext,
 ): ResolvedConfig {
   if (config.tls === undefined) return resolved;
-  const tls = resolveTls(config.tls, context, resolved.secretRaft);
+  const tls = resolveTls(config.tls, context, resolved.secretRaft, resolved.secretRaftAlternate);
   if (tls.clients.length > 0 && resolved.listen === null) {
     throw configError('tls', '.clients has no effect because this node opens no port', context);
   }
@@ -94,11 +100,14 @@ export function withTls(
   return { ...resolved, tls, nodes, advertise: secure(resolved.advertise) };
 }
 
-/** Redacts the secret and PEM data. */
+/** Redacts the secrets and PEM data. */
 export function redactedTls(tls: ResolvedTls): ResolvedTls {
   const shown = (given: string | null) => (given !== null && isPem(given) ? '(set)' : given);
-  const secret = tls.secret && '(set)';
-  return { ...tls, secret, cert: shown(tls.cert), key: shown(tls.key), ca: shown(tls.ca) };
+  const secrets = {
+    secret: tls.secret && '(set)',
+    secretAlternate: tls.secretAlternate && '(set)',
+  };
+  return { ...tls, ...secrets, cert: shown(tls.cert), key: shown(tls.key), ca: shown(tls.ca) };
 }
 
 function tableOf(given: unknown, context: ResolveContext): { readonly [name: string]: unknown } {
@@ -119,6 +128,7 @@ function contradiction(tls: ResolvedTls): string | null {
   if (!tls.cert !== !tls.key) return 'needs cert and key together';
   if (tls.auto && tls.cert) return '.cert conflicts with auto, which generates the certificates';
   if (tls.secret && !tls.auto) return '.secret has no effect without auto';
+  if (tls.secretAlternate && !tls.auto) return '.secretAlternate has no effect without auto';
   if (tls.hosts.length > 0 && !tls.auto) return '.hosts has no effect without auto';
   for (const option of ['peers', 'clients'] as const) {
     if (tls[option].length === 0) continue;
@@ -132,10 +142,16 @@ function contradiction(tls: ResolvedTls): string | null {
   return 'is empty: set auto, cert and key, ca, or fingerprint';
 }
 
-function secretOf(own: string | null, secretRaft: string | null, context: ResolveContext): string {
-  const secret = own === null ? secretRaft : (context.readSecret?.(own, 'tls.secret') ?? own);
+function secretOf(
+  tls: ResolvedTls,
+  name: 'secret' | 'secretAlternate',
+  inherited: string | null,
+  context: ResolveContext,
+): string {
+  const own = tls[name];
+  const secret = own === null ? inherited : (context.readSecret?.(own, `tls.${name}`) ?? own);
   if (secret !== null && secret.length >= MIN_TLS_SECRET_LENGTH) return secret;
-  const problem = `.auto needs a secretRaft or tls.secret of at least ${MIN_TLS_SECRET_LENGTH} random characters`;
+  const problem = `.auto needs a ${name.replace('secret', 'secretRaft')} or tls.${name} of at least ${MIN_TLS_SECRET_LENGTH} random characters`;
   throw configError('tls', problem, {
     origins: context.origins,
     hint: 'use the same secret on all nodes (openssl rand -hex 24); clients and observers use the fingerprint instead',

@@ -106,7 +106,7 @@ function openGate(
   { resolved, platform, logger, service, stretch, maxCredentials, signIn }: ApiServersOptions,
   secret: ApiSecrets,
 ): NodeGate {
-  const { secretRaft, limits, audit: level, auditValues: values } = resolved;
+  const { limits, audit: level, auditValues: values } = resolved;
   const jwt = resolved.jwt ?? signIn?.jwt ?? null;
   // Audit lines are written even if the log level is above `info`.
   const auditLevel = ({ log }: ResolvedConfig) =>
@@ -126,7 +126,7 @@ function openGate(
     platform,
     limits,
     secret,
-    secretRaft,
+    peerSecrets: resolved,
     jwt: jwt && { ...jwt, verify: (token) => jwt.verify(token, logger) },
     audit,
     stretch,

@@ -49,6 +49,8 @@ export const FrameKind = {
   preload: 22,
   /** A uint offset, and a frame that lacks the latest preload at that offset. */
   splice: 23,
+  /** Proofs of the sender's current secrets (`link-proofs.ts`). */
+  proofs: 24,
   start: 32,
   challenge: 33,
   proof: 34,

@@ -14,6 +14,8 @@
  * It is valid only for this connection, protects the hellos against tampering, and cannot be
  * reflected. The dialer proves first, so that a stranger who connects gets no MAC for offline
  * guessing. The handshake does not protect later frames; TLS (`runtime/tls`) does.
+ *
+ * During a rotation a node has two secrets. The dialer proves its first one, and the acceptor responds with the same.
  */
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';

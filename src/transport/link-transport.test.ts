@@ -7,11 +7,35 @@ import type { Dialer } from '../platform/links.ts';
 import { silentLogger } from '../platform/logger.ts';
 import { createVirtualWorld } from '../tools/simulator/virtual/world.ts';
 import type { Hello, Transport } from './contract.ts';
-import { createLinkTransport } from './link-transport.ts';
+import { createLinkTransport, type RotatingTransport } from './link-transport.ts';
 
 testTransport('the virtual network', async () => virtualMedium({ seed: 1 }));
 testTransport('a narrow virtual network', async () =>
   virtualMedium({ seed: 2, bytesPerMs: 1_000 }),
+);
+
+test.each([
+  [1, 2],
+  [2, 1],
+])(
+  'a peer of protocol version 1 stays connected until its secret is removed (%i dials %i)',
+  (from, to) => {
+    const world = createVirtualWorld(1);
+    const [current, old] = [startNode(world, 1, [1, 2]), startNode(world, 2)];
+    current.transport.setSecrets('old', 'new');
+    old.transport.setSecrets('old', null);
+    (from === 1 ? current : old).transport.setPeers(to === 1 ? ONE : TWO);
+    world.run(1000);
+    const connected = old.transport.peers();
+    expect(connected).toHaveLength(1);
+    current.transport.setSecrets('new', 'old');
+    world.run(1000);
+    expect(old.transport.peers()).toEqual(connected);
+    current.transport.setSecrets('new', null);
+    expect(current.transport.peers()).toEqual([]);
+    world.run(10_000);
+    expect(old.transport.peers()).toEqual([]);
+  },
 );
 
 /** A dialer whose links can silently drop all traffic and events, on both sides. */
@@ -64,12 +88,13 @@ const HELLO: Hello = {
 function startNode(
   world: ReturnType<typeof createVirtualWorld>,
   number: number,
-): { transport: Transport; log: string[]; mute(): void; forget(): Transport } {
+  protocol: Hello['protocol'] = [1, 1],
+): { transport: RotatingTransport; log: string[]; mute(): void; forget(): Transport } {
   const process = world.createProcess(`node-${number}`);
   const { dialer, mute } = mutableDialer(process.dialer);
   const log: string[] = [];
-  const self: Hello = { ...HELLO, replica: 100 + number, node: number };
-  function create(): Transport {
+  const self: Hello = { ...HELLO, replica: 100 + number, node: number, protocol };
+  function create(): RotatingTransport {
     const transport = createLinkTransport({
       dialer,
       platform: process.platform,

@@ -29,8 +29,9 @@ import {
   type Transport,
   type TransportHandler,
 } from './contract.ts';
-import { handshakeKey, incompatibility } from './handshake.ts';
+import { incompatibility } from './handshake.ts';
 import type { TransportLimits } from './limits.ts';
+import type { PeerSecrets } from './link-proofs.ts';
 import { type MutableStats, type Origin, PeerLink, type PeerLinkOwner } from './peer-link.ts';
 import { PendingLink, type PendingOwner } from './pending-link.ts';
 import { type RedialOwner, RedialTarget } from './redial.ts';
@@ -41,6 +42,8 @@ export interface LinkTransportOptions {
   readonly platform: Platform;
   /** Shared by all nodes; null (an empty key) is for loopback only, which the runtime enforces. */
   readonly secret: string | null;
+  /** Also accepted, during a rotation. */
+  readonly alternateSecret?: string | null | undefined;
   readonly logger: Logger;
   readonly limits: TransportLimits;
   /**
@@ -48,6 +51,11 @@ export interface LinkTransportOptions {
    * frame then delays all later ones. Default: false.
    */
   readonly sendsWholeFrames?: boolean | undefined;
+}
+
+export interface RotatingTransport extends Transport {
+  /** Replaces the secrets, and disconnects the peers that have proved neither of the new ones. */
+  setSecrets(secret: string | null, alternate: string | null): void;
 }
 
 /**
@@ -58,7 +66,7 @@ export interface LinkTransportOptions {
  * transport.start(handler);
  * transport.setPeers([{ node: 2, url: 'http://10.0.0.2:4001' }]);
  */
-export function createLinkTransport(options: LinkTransportOptions): Transport {
+export function createLinkTransport(options: LinkTransportOptions): RotatingTransport {
   return new LinkTransport(options);
 }
 
@@ -79,10 +87,9 @@ function isMisconfigured(reason: string): boolean {
 
 const FROM_COPY: Refusal = { duplicate: false, reason: 'the node is a copy of a running member' };
 
-class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwner {
+class LinkTransport implements RotatingTransport, PeerLinkOwner, PendingOwner, RedialOwner {
   readonly limits: TransportLimits;
   readonly platform: Platform;
-  readonly key: Uint8Array;
   readonly partials: PartialMessages;
   readonly stats: MutableStats = {
     framesSent: 0,
@@ -92,6 +99,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     framesDropped: 0,
   };
   readonly sendsWholeFrames: boolean;
+  secrets: PeerSecrets = [];
   cluster = 0;
   readonly #dialer: Dialer;
   readonly #logger: Logger;
@@ -108,7 +116,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   constructor(options: LinkTransportOptions) {
     this.limits = options.limits;
     this.platform = options.platform;
-    this.key = handshakeKey(options.secret);
+    this.setSecrets(options.secret, options.alternateSecret ?? null);
     this.partials = new PartialMessages(flowRuntime(this.platform), this.limits.frameBytes);
     this.sendsWholeFrames = options.sendsWholeFrames ?? false;
     this.#dialer = options.dialer;
@@ -134,6 +142,14 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     );
     for (const target of before) if (!this.#targets.includes(target)) this.#drop(target);
     for (const target of this.#targets) if (!before.includes(target)) target.dial();
+  }
+
+  setSecrets(secret: string | null, alternate: string | null): void {
+    this.secrets = alternate === null ? [secret] : [secret, alternate];
+    for (const link of [...this.#peers.values()]) {
+      link.requireSecret();
+      link.sendProofs();
+    }
   }
 
   accept(link: Link, remote: string): LinkEvents {
@@ -247,6 +263,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
       handler.down(old.peer, REPLACED, false);
     }
     this.#logger.debug('peer connected', { peer: hello.node, by: origin.side, at: origin.label });
+    if (this.secrets.length > 1) peer.sendProofs();
     // This node may have bootstrapped or joined a cluster, or adopted an engine, during the handshake.
     const now = this.hello();
     const hasJoined = now.cluster !== self.cluster || now.pristine !== self.pristine;

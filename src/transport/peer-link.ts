@@ -27,8 +27,9 @@ import {
 import type { Side } from './handshake.ts';
 import { decodeHello, encodeHello } from './hello.ts';
 import type { TransportLimits } from './limits.ts';
+import { type LinkProofs, type PeerSecrets, PROOFS_VERSION } from './link-proofs.ts';
 import { Preloads } from './preloads.ts';
-import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
+import { decodeRefusal, encodeRefusal, type Refusal, SECRETS_DIFFER } from './refusal.ts';
 
 const NOTHING: readonly Uint8Array[] = [];
 /** Heartbeats between two measurements of the round trip. */
@@ -47,6 +48,7 @@ export interface PeerLinkOwner {
   readonly partials: PartialMessages;
   readonly stats: MutableStats;
   readonly sendsWholeFrames: boolean;
+  readonly secrets: PeerSecrets;
   /** Cluster id of this node, 0 while it belongs to none. */
   readonly cluster: number;
   frame(link: PeerLink, lane: Lane, bytes: Uint8Array): void;
@@ -66,6 +68,7 @@ export interface Origin {
   readonly version: number;
   /** The shortest round trip of the handshake. */
   readonly rttMs: number;
+  readonly proofs: LinkProofs;
 }
 
 /** The `Peer` that handlers see. Its hello is replaced on each update. */
@@ -197,6 +200,18 @@ export class PeerLink {
     this.#sendOwn(FrameKind.hello, [encodeHello(self)]);
   }
 
+  /** Proves all current secrets, so that the peer keeps this link when it withdraws the one of the handshake. */
+  sendProofs(): void {
+    const { version, proofs } = this.origin;
+    if (version >= PROOFS_VERSION) this.#sendOwn(FrameKind.proofs, proofs.own(this.#owner.secrets));
+  }
+
+  /** Closes the link unless the peer has proved an accepted secret. */
+  requireSecret(): void {
+    if (this.origin.proofs.proved(this.#owner.secrets).length > 0) return;
+    this.refuse({ duplicate: false, reason: SECRETS_DIFFER });
+  }
+
   ping(): void {
     this.#sendOwn(FrameKind.ping, NOTHING);
   }
@@ -320,6 +335,10 @@ export class PeerLink {
         break;
       case FrameKind.hello:
         this.#renew(payload);
+        break;
+      case FrameKind.proofs:
+        this.origin.proofs.receive(payload);
+        this.requireSecret();
         break;
       default:
         this.refuse({ duplicate: false, reason: `unknown frame kind ${kind}` });

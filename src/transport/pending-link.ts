@@ -4,7 +4,6 @@
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Link, LinkEvents, LinkProblem } from '../platform/links.ts';
 import { must } from '../util/assert.ts';
-import { equalBytes } from '../util/equal-bytes.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { Hello } from './contract.ts';
 import {
@@ -21,7 +20,6 @@ import {
   commonProtocol,
   decodeIntroduction,
   encodeIntroduction,
-  handshakeProof,
   type Introduction,
   incompatibility,
   NONCE_BYTES,
@@ -29,14 +27,15 @@ import {
 } from './handshake.ts';
 import { decodeHello, encodeHello } from './hello.ts';
 import type { TransportLimits } from './limits.ts';
+import { LinkProofs, type PeerSecrets } from './link-proofs.ts';
 import type { Origin, PeerLink } from './peer-link.ts';
-import { COPY, decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
+import { COPY, decodeRefusal, encodeRefusal, type Refusal, SECRETS_DIFFER } from './refusal.ts';
 
 /** The transport's callbacks. */
 export interface PendingOwner {
   readonly limits: TransportLimits;
   readonly platform: Platform;
-  readonly key: Uint8Array;
+  readonly secrets: PeerSecrets;
   hello(): Hello;
   /** Decides whether to admit an authenticated peer. */
   judge(pending: PendingLink, hello: Hello): Refusal | null;
@@ -50,7 +49,6 @@ export interface PendingOwner {
 type Stage = 'opening' | 'start' | 'challenge' | 'proof' | 'accept' | 'ready' | 'done';
 
 const NOTHING: readonly Uint8Array[] = [];
-const SECRETS_DIFFER = 'the Raft secrets differ: set the same secretRaft on all nodes';
 
 /** One side of a handshake. Call `attach` right after creating it. */
 export class PendingLink implements LinkEvents {
@@ -70,6 +68,7 @@ export class PendingLink implements LinkEvents {
   #own: Introduction | null = null;
   #other: Introduction | null = null;
   #hello: Hello | null = null;
+  #proofs: LinkProofs | null = null;
   #peer: PeerLink | null = null;
 
   constructor(owner: PendingOwner, side: Side, label: string, expected: number) {
@@ -163,18 +162,20 @@ export class PendingLink implements LinkEvents {
   #onStart(payload: Uint8Array): void {
     if (!this.#readIntroduction(payload)) return;
     this.#introduce(FrameKind.challenge);
+    this.#proofs = this.#createProofs();
     this.#stage = 'proof';
   }
 
   #onChallenge(payload: Uint8Array): void {
     if (!this.#readIntroduction(payload)) return;
-    this.#send(FrameKind.proof, [this.#proof('dialer')]);
+    this.#proofs = this.#createProofs();
+    this.#send(FrameKind.proof, this.#proofs.own(this.#owner.secrets.slice(0, 1)));
     this.#stage = 'accept';
   }
 
   #onProof(payload: Uint8Array): void {
     if (!this.#admit('dialer', payload)) return;
-    this.#send(FrameKind.accept, [this.#proof('acceptor')]);
+    this.#accept();
     this.#stage = 'ready';
   }
 
@@ -207,25 +208,34 @@ export class PendingLink implements LinkEvents {
   }
 
   #admit(side: Side, proof: Uint8Array): boolean {
-    if (!equalBytes(proof, this.#proof(side))) {
-      this.refuse(SECRETS_DIFFER);
-      return false;
-    }
+    must(this.#proofs).receive(proof);
+    if (!this.#requireSecret()) return false;
     const refusal = this.#owner.judge(this, must(this.#hello));
     if (refusal === null) return true;
     // A copy believes only an authenticated peer.
-    if (refusal.reason === COPY && side === 'dialer')
-      this.#send(FrameKind.accept, [this.#proof('acceptor')]);
+    if (refusal.reason === COPY && side === 'dialer') this.#accept();
     this.refuse(refusal.reason, refusal.duplicate);
     return false;
   }
 
-  #proof(side: Side): Uint8Array {
+  /** Refuses a peer that has proved none of the accepted secrets. */
+  #requireSecret(): boolean {
+    const isProved = must(this.#proofs).proved(this.#owner.secrets).length > 0;
+    if (!isProved) this.refuse(SECRETS_DIFFER);
+    return isProved;
+  }
+
+  #accept(): void {
+    const proofs = must(this.#proofs);
+    this.#send(FrameKind.accept, proofs.own(proofs.proved(this.#owner.secrets).slice(0, 1)));
+  }
+
+  #createProofs(): LinkProofs {
     const own = must(this.#own);
     const other = must(this.#other);
     const dialer = this.side === 'dialer' ? own : other;
     const acceptor = this.side === 'dialer' ? other : own;
-    return handshakeProof(this.#owner.key, side, {
+    return new LinkProofs(this.side, {
       dialerNonce: dialer.nonce,
       acceptorNonce: acceptor.nonce,
       dialerHello: dialer.hello,
@@ -234,13 +244,16 @@ export class PendingLink implements LinkEvents {
   }
 
   #connect(): void {
+    // The secret may have been withdrawn since the peer proved it.
+    if (!this.#requireSecret()) return;
     const self = must(this.#self);
     const hello = must(this.#hello);
     const link = must(this.#link);
     const version = must(commonProtocol(self, hello));
     this.#finish();
     link.limitIncoming?.(null);
-    const origin = { side: this.side, label: this.label, version, rttMs: this.#rttMs };
+    const { side, label } = this;
+    const origin = { side, label, version, rttMs: this.#rttMs, proofs: must(this.#proofs) };
     this.#peer = this.#owner.connect(this, link, origin, self, hello);
   }
 

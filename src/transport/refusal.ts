@@ -14,6 +14,8 @@ export interface Refusal {
 export const COPY =
   'the connecting node is a copy of a running member: stop it, and empty its data directory';
 
+export const SECRETS_DIFFER = 'the Raft secrets differ: set the same secretRaft on all nodes';
+
 /** Longer reasons are truncated. */
 const REASON_BYTES = 400;
 

@@ -5,6 +5,7 @@
  */
 
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { ClusterStatus } from '../../node/contract.ts';
 import { ADMIN } from '../../node/pools.ts';
 import type { StoredToken } from '../../state-machine/modules/tokens.ts';
@@ -57,8 +58,8 @@ const NO_SECRET = new ApiSecret('');
 export interface GateOptions extends Omit<GuardContext, 'pools'> {
   /** Null, or an empty set, disables authentication. */
   readonly secret: ApiSecrets | string | null;
-  /** Also part of the signing key of tickets. */
-  readonly secretRaft?: string | null;
+  /** Also part of the signing key of tickets. A reload changes them in place. */
+  readonly peerSecrets?: Pick<ResolvedConfig, 'secretRaft' | 'secretRaftAlternate'>;
   readonly jwt?: ResolvedJwt | null;
   readonly stretch?: Stretch | undefined;
   /** Maximum number of entries in each cache. A JWT with its quotas takes about 10 KB. */
@@ -94,7 +95,7 @@ export class NodeGate implements Gate {
   readonly #options: GateOptions & GuardContext;
   readonly #secrets: ApiSecrets;
   readonly #owners = new WeakMap<ApiSecret, Caller>();
-  readonly #signers = new WeakMap<ApiSecret, Tickets>();
+  readonly #signers = new WeakMap<ApiSecret, Map<string, Tickets>>();
   /** Undefined on observers. */
   readonly #table: TokenTable | undefined;
   readonly #lifetimes: Lifetimes;
@@ -213,14 +214,16 @@ export class NodeGate implements Gate {
     // A ticket is for event streams, which need the `read` right.
     if (holder.kind === 'secret' || caller.isSyncOnly) caller.needs('read');
     const expiresAt = Math.floor(this.#options.platform.clock.wallMs()) + TICKET_MS;
-    return { token: this.#tickets(signer ?? NO_SECRET).issue(named, expiresAt), expiresAt };
+    return { token: this.#tickets(signer ?? NO_SECRET)[0]!.issue(named, expiresAt), expiresAt };
   }
 
   async redeem(ticket: string): Promise<Caller> {
     if (!this.required) return this.owner;
+    const now = this.#options.platform.clock.wallMs();
     for (const secret of this.#secrets.accepted) {
-      const holder = this.#tickets(secret).read(ticket, this.#options.platform.clock.wallMs());
-      if (holder === null) continue;
+      const readings = this.#tickets(secret).map((signer) => signer.read(ticket, now));
+      const holder = readings.find((one) => one !== null);
+      if (holder === undefined) continue;
       if (typeof holder === 'string') return (await this.#stored(holder, () => true)).caller;
       if (holder.realm !== (await this.#realmOf(holder))) break;
       if (holder.kind === 'secret') return this.ownerOf(secret);
@@ -250,12 +253,18 @@ export class NodeGate implements Gate {
     return this.#throttle.delay();
   }
 
-  #tickets(secret: ApiSecret): Tickets {
-    const { secretRaft, stretch } = this.#options;
-    const signer =
-      this.#signers.get(secret) ?? new Tickets(JSON.stringify([secret.text, secretRaft]), stretch);
-    this.#signers.set(secret, signer);
-    return signer;
+  /** The signer for `secretRaft`, and during its rotation also the one for the alternate. */
+  #tickets(secret: ApiSecret): Tickets[] {
+    const { peerSecrets, stretch } = this.#options;
+    const { secretRaft, secretRaftAlternate } = peerSecrets ?? {};
+    const known = this.#signers.get(secret);
+    const signers = new Map<string, Tickets>();
+    for (const one of secretRaftAlternate ? [secretRaft, secretRaftAlternate] : [secretRaft]) {
+      const key = JSON.stringify([secret.text, one]);
+      signers.set(key, known?.get(key) ?? new Tickets(key, stretch));
+    }
+    this.#signers.set(secret, signers);
+    return [...signers.values()];
   }
 
   #cachedToken(token: string): CachedCaller | undefined {

@@ -6,7 +6,7 @@ import { ownLevels } from '../members/feature-levels.ts';
 import type { Node } from '../node.ts';
 
 /** Protocol versions that this release speaks. */
-export const PROTOCOL: readonly [number, number] = [1, 1];
+export const PROTOCOL: readonly [number, number] = [1, 2];
 
 const NOTE_CHARS = 500;
 

@@ -266,6 +266,7 @@ function openMember(parts: CoreParts, code: OptionalCode): Core {
       dialer: gatedDialer(createBrowserDialer(tabs, open ?? null), storage),
       platform,
       secret: resolved.secretRaft,
+      alternateSecret: resolved.secretRaftAlternate,
       logger,
       limits: transportLimits(resolved.limits),
     });

@@ -15,12 +15,22 @@ export function keysOf(config: NodeConfig): EncryptionKeys {
 }
 
 /** What a client with this configuration presents, as in the CLI. */
-export function credentialsOf({ token, secretApi, secretRaft, tls }: NodeConfig): Credentials {
+export function credentialsOf(config: NodeConfig): Credentials {
+  const { token, secretApi } = config;
   const reference = (token as string | undefined) ?? (secretApi === 'none' ? undefined : secretApi);
-  const given = tls as TlsConfig | undefined;
-  const secret = given?.auto ? (given.secret ?? secretRaft) : undefined;
+  return { token: reference && readSecret(reference, 'token'), tls: clientTlsOf(config) };
+}
+
+/** The option `tls`, with the secrets from which `auto` derives its CAs. */
+export function clientTlsOf(config: NodeConfig): TlsConfig | undefined {
+  const given = config.tls as TlsConfig | undefined;
+  if (!given?.auto) return given;
+  const secret = given.secret ?? config.secretRaft;
+  const inherited = given.secret === undefined ? config.secretRaftAlternate : undefined;
+  const alternate = given.secretAlternate ?? inherited;
   return {
-    token: reference && readSecret(reference, 'token'),
-    tls: secret ? { ...given, secret: readSecret(secret, 'tls.secret') } : given,
+    ...given,
+    ...(secret && { secret: readSecret(secret, 'tls.secret') }),
+    ...(alternate && { secretAlternate: readSecret(alternate, 'tls.secretAlternate') }),
   };
 }

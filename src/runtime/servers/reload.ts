@@ -9,6 +9,7 @@ import { applyReload, type Reloaded } from '../../config/reload.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric } from '../../node/contract.ts';
 import { sample } from '../../node/metrics/monitor.ts';
+import type { RotatingTransport } from '../../transport/link-transport.ts';
 import { asQuorliteError } from '../../util/error.ts';
 import type { ServerDriver } from './driver.ts';
 import { resolverFor } from './environment.ts';
@@ -19,6 +20,8 @@ export class Reloader {
   readonly originPolicy: OriginPolicy;
   /** Called when the running configuration has been updated in place. */
   applied: (() => void) | undefined;
+  /** The transport that was opened last. An observer has none. */
+  transport: RotatingTransport | undefined;
   /** Supplies the configuration for `reload` without an argument. */
   read: (() => NodeConfig | Promise<NodeConfig>) | undefined;
   readonly #running: ResolvedConfig;
@@ -67,6 +70,7 @@ export class Reloader {
     const reloaded = applyReload(this.#running, next);
     Object.assign(this.originPolicy, policy);
     this.applied?.();
+    this.transport?.setSecrets(this.#running.secretRaft, this.#running.secretRaftAlternate);
     // The new log level may hide them.
     for (const warning of next.warnings)
       if (!this.#warnings.includes(warning)) this.#log.warn(warning);

@@ -299,13 +299,16 @@ async function openTransport(parts: Parts): Promise<Transport> {
   const openDialer = async () => driver.createDialer({ maxPayload: resolved.limits.maxFrameBytes });
   const isAlone = servers.length === 0 && resolved.nodes.every(({ id }) => id === resolved.id);
   const dialer = isAlone ? deferredDialer(openDialer) : await openDialer();
-  return createLinkTransport({
+  const transport = createLinkTransport({
     dialer: { dial: (url, events) => dialer.dial(url, parts.guard.link(events)) },
     platform,
     secret: resolved.secretRaft,
+    alternateSecret: resolved.secretRaftAlternate,
     logger,
     limits: transportLimits(resolved.limits, driver.messageBytes),
   });
+  parts.reloader.transport = transport;
+  return transport;
 }
 
 /** A single embedded node dials only if a member is added, so it starts without loading the network stack. */

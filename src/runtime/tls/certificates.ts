@@ -39,32 +39,43 @@ export interface CertificateOwner {
   readonly isMember?: boolean | undefined;
 }
 
+interface Issued {
+  readonly at: number;
+  readonly by: Authority;
+  readonly cert: string;
+  readonly key: string;
+}
+
 export class Certificates {
   current: TlsCredentials = { own: null, leaf: null, ca: [] };
-  readonly authority: Authority | null;
+  /** Called after a reload has replaced `current`. */
+  changed: (() => void) | undefined;
+  /** The built-in CAs by their secrets. The first one issues this process's certificate. */
+  #authorities = new Map<string, Authority>();
   readonly #config: ResolvedTls;
   readonly #owner: CertificateOwner;
   /** The PEM strings that `current` was built from, to detect changes. */
   #source: string | null = null;
-  #issued: { readonly at: number; readonly cert: string; readonly key: string } | null = null;
+  #issued: Issued | null = null;
   #reloading: Promise<void> | null = null;
   #loggedProblem = '';
   #loggedExpiry = '';
 
-  private constructor(config: ResolvedTls, owner: CertificateOwner, authority: Authority | null) {
+  private constructor(config: ResolvedTls, owner: CertificateOwner) {
     this.#config = config;
     this.#owner = owner;
-    this.authority = authority;
   }
 
   /** Rejects with `CONFIG_INVALID`. */
   static async open(config: ResolvedTls, owner: CertificateOwner): Promise<Certificates> {
-    const { secret } = config;
-    const authority =
-      secret === null ? null : await (await import('./authority.ts')).deriveAuthority(secret);
-    const certificates = new Certificates(config, owner, authority);
+    const certificates = new Certificates(config, owner);
     await certificates.#load();
     return certificates;
+  }
+
+  /** The built-in CA that issues this process's certificate; null without `auto`. */
+  get authority(): Authority | null {
+    return this.#authorities.values().next().value ?? null;
   }
 
   /** Expiry of the current certificate in Unix milliseconds; null without a certificate. */
@@ -73,7 +84,7 @@ export class Certificates {
     return leaf && Date.parse(leaf.validTo);
   }
 
-  /** Reloads changed files. Never rejects: each problem is logged once. */
+  /** Reloads changed files and secrets. Never rejects: each problem is logged once. */
   reload(): Promise<void> {
     this.#reloading ??= this.#reload().finally(() => {
       this.#reloading = null;
@@ -85,6 +96,7 @@ export class Certificates {
     const { logger } = this.#owner;
     try {
       if (await this.#load()) {
+        this.changed?.();
         logger?.info('certificates reloaded', { validTo: this.current.leaf?.validTo ?? '' });
       }
       this.#loggedProblem = '';
@@ -105,10 +117,12 @@ export class Certificates {
   async #load(): Promise<boolean> {
     const config = this.#config;
     const ca = await readPem(config, 'ca');
+    await this.#deriveAuthorities();
+    const builtIn = Array.from(this.#authorities.values(), ({ certificate }) => certificate);
     const { cert, key } = this.authority
       ? this.#renewed(this.authority)
       : { cert: await readPem(config, 'cert'), key: await readPem(config, 'key') };
-    const source = [cert, key, ca].join('\0');
+    const source = [cert, key, ca, ...builtIn].join('\0');
     if (source === this.#source) return false;
     const authorities = config.ca === null ? [] : parseCertificates(config, 'ca', ca);
     const chain = config.auto || config.cert ? parseCertificates(config, 'cert', cert) : [];
@@ -116,17 +130,32 @@ export class Certificates {
     this.current = {
       own: chain.length === 0 ? null : { cert: chain.join(''), key },
       leaf: chain[0] ?? null,
-      ca: [...authorities.map(String), ...(this.authority ? [this.authority.certificate] : [])],
+      ca: [...authorities.map(String), ...builtIn],
     };
     this.#source = source;
     return true;
   }
 
-  #renewed(authority: Authority): { readonly cert: string; readonly key: string } {
+  /** A reload of the configuration changes the secrets in place, possibly during a derivation. */
+  async #deriveAuthorities(): Promise<void> {
+    const known = new Map(this.#authorities);
+    for (;;) {
+      const { secret, secretAlternate } = this.#config;
+      const secrets = [secret, secretAlternate].filter((one) => one !== null);
+      const missing = secrets.find((one) => !known.has(one));
+      if (missing === undefined) {
+        this.#authorities = new Map(secrets.map((one) => [one, known.get(one)!]));
+        return;
+      }
+      known.set(missing, await (await import('./authority.ts')).deriveAuthority(missing));
+    }
+  }
+
+  #renewed(authority: Authority): Issued {
     const now = Date.now();
-    if (this.#issued === null || Math.abs(now - this.#issued.at) >= RENEW_MS) {
+    if (this.#issued?.by !== authority || Math.abs(now - this.#issued.at) >= RENEW_MS) {
       const hosts = [...(this.#owner.hosts ?? []), ...this.#config.hosts];
-      this.#issued = { at: now, ...authority.issue(hosts, now) };
+      this.#issued = { at: now, by: authority, ...authority.issue(hosts, now) };
     }
     return this.#issued;
   }

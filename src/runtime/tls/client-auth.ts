@@ -12,7 +12,7 @@ import type { Logger } from '../../platform/logger.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { problemHeaders, toProblem } from '../../wire/problem.ts';
 import { RAFT_PATH } from '../websocket.ts';
-import { isAllowed, namesOf } from './names.ts';
+import { isAllowed, isMemberCertificate, namesOf } from './names.ts';
 
 export type CallerKind = 'peers' | 'clients' | 'probes';
 
@@ -31,6 +31,8 @@ export class ClientAuth {
   readonly #logger: Logger | undefined;
   /** Caches each connection's certificate, or the reason why it has none. */
   readonly #presented = new WeakMap<Socket, X509Certificate | string>();
+  /** The open connections of clients that were admitted with a certificate of a built-in CA. */
+  readonly #builtIn = new Map<Socket, X509Certificate>();
   readonly #logged = new Set<string>();
   #loggedSince = 0;
 
@@ -65,6 +67,19 @@ export class ClientAuth {
     return this.#refusal(socket, isPeer ? 'peers' : 'clients');
   }
 
+  /** Disconnects the clients whose built-in CA is not among `ca`. The transport checks the secrets of peers. */
+  closeUntrusted(ca: readonly string[]): void {
+    const keys = ca.map((pem) => new X509Certificate(pem).publicKey);
+    for (const [socket, certificate] of this.#builtIn)
+      if (!keys.some((key) => certificate.verify(key))) socket.destroy();
+  }
+
+  #track(socket: Socket, certificate: X509Certificate): void {
+    if (this.#builtIn.has(socket) || socket.destroyed || !isMemberCertificate(certificate)) return;
+    this.#builtIn.set(socket, certificate);
+    socket.once('close', () => this.#builtIn.delete(socket));
+  }
+
   #refusal(socket: Socket, kind: CallerKind): QuorliteError | null {
     const error = this.#check(socket as TLSSocket, kind);
     if (error !== null) this.#logRefusal(socket, kind, error);
@@ -82,7 +97,10 @@ export class ClientAuth {
     if (kind === 'probes' || !needsCertificate(config, kind)) return null;
     const presented = this.#presented.get(socket) ?? certificateOf(socket);
     this.#presented.set(socket, presented);
-    if (typeof presented !== 'string' && isAllowed(presented, config[kind])) return null;
+    if (typeof presented !== 'string' && isAllowed(presented, config[kind])) {
+      if (kind === 'clients') this.#track(socket, presented);
+      return null;
+    }
     const reason =
       typeof presented === 'string' ? presented : `${namesOf(presented)} is not in tls.${kind}`;
     return new QuorliteError('FORBIDDEN', `${kind} must present a certificate: ${reason}`, {

@@ -50,6 +50,7 @@ export class Tls {
     this.#config = config;
     this.#pins = new Pins(config.fingerprint);
     this.auth = new ClientAuth(config, logger);
+    certificates.changed = () => this.auth.closeUntrusted(certificates.current.ca);
   }
 
   /** Reloads changed files now. Never rejects. */

@@ -141,7 +141,8 @@ function resolveBackup(given: unknown): ObjectBackup {
 
 /** The Worker's cluster settings do not apply to standalone databases. */
 function withoutCluster(config: NodeConfig): NodeConfig {
-  const { nodes, advertise, role, foundWith, expectExisting, secretRaft, ...own } = config;
+  const { nodes, advertise, role, foundWith, expectExisting, ...rest } = config;
+  const { secretRaft, secretRaftAlternate, ...own } = rest;
   return own;
 }
 

@@ -80,6 +80,7 @@ function openGuardedNode(options: ObjectNodeOptions, guard: ObjectGuard): Object
     dialer: createFetchDialer((url) => siblingOf(url, resolved, namespace)),
     platform,
     secret: resolved.secretRaft,
+    alternateSecret: resolved.secretRaftAlternate,
     logger,
     limits: transportLimits(resolved.limits, MESSAGE_BYTES),
   });

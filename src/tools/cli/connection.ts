@@ -6,6 +6,7 @@ import { KEY_SYNTAX } from '../../config/key-syntax.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { TlsConfig } from '../../config/tls-config.ts';
 import { readSecret } from '../../runtime/servers/config.ts';
+import { clientTlsOf } from '../../runtime/servers/credentials.ts';
 import type { Tls } from '../../runtime/tls/tls.ts';
 import { type Deadline, resolveDeadline } from '../../util/deadline.ts';
 import { badRequest } from '../../util/error.ts';
@@ -121,9 +122,11 @@ export function withoutDatabase(target: Target): Target {
 function tlsOf(flags: Invocation['flags'], env: Invocation['env']): TlsConfig | undefined {
   const text = flags.text('tls') ?? (env['QUORLITE_TLS'] || undefined);
   if (text === undefined) return undefined;
-  const given = KEY_SYNTAX.tls.read(text) as TlsConfig;
-  const secret = given.auto ? (given.secret ?? env['QUORLITE_SECRET_RAFT']) : undefined;
-  const tls = secret ? { ...given, secret: readSecret(secret, 'tls.secret') } : given;
+  const tls = clientTlsOf({
+    tls: KEY_SYNTAX.tls.read(text) as TlsConfig,
+    secretRaft: env['QUORLITE_SECRET_RAFT'],
+    secretRaftAlternate: env['QUORLITE_SECRET_RAFT_ALTERNATE'],
+  });
   resolveTls(tls);
   return tls;
 }

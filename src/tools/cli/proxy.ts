@@ -159,7 +159,7 @@ export function proxyWarnings(
     audit: env['QUORLITE_AUDIT'],
   });
   const used: ConfigKey[] = ['encryptionKey', 'previousEncryptionKeys', 'secretApi', 'tls'];
-  if (tls?.auto) used.push('secretRaft');
+  if (tls?.auto) used.push('secretRaft', 'secretRaftAlternate');
   const unused = SECURITY_KEYS.filter((key) => !used.includes(key)).map(environmentName);
   const names = [...unused, 'QUORLITE_CONFIG'].filter((name) => env[name]);
   const warnings: string[] = [];

@@ -96,6 +96,7 @@ const DECISIONS = `
   setting                serve dev     proxy options variables observer driver driverUrl worker  workerObs workerVar browser
   listenRaft             uses  warns   warns uses    uses      refuses  uses   warns     refuses refuses   refuses   warns
   secretRaft             uses  warns   warns uses    uses      refuses  uses   warns     uses    refuses   uses      uses
+  secretRaftAlternate    uses  warns   warns uses    uses      refuses  uses   warns     uses    refuses   uses      uses
   secretApi              uses  refuses uses  uses    uses      uses     uses   uses      uses    uses      uses      uses
   secretApiAlternate     uses  refuses warns uses    uses      uses     uses   warns     uses    uses      uses      uses
   encryptionKey          uses  uses    uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
@@ -118,6 +119,7 @@ const OTHER_KEYS =
 const SAMPLES: Record<string, [string, Texts?]> = {
   listenRaft: ['127.0.0.1:2'],
   secretRaft: [SECRET],
+  secretRaftAlternate: [`${SECRET}-2`, { secretRaft: SECRET }],
   secretApi: [SECRET],
   secretApiAlternate: [`${SECRET}-2`, { secretApi: SECRET }],
   encryptionKey: [KEY],

@@ -203,7 +203,7 @@ describe('config', () => {
     const text = stdout
       .replace(/^# (\w+ = )/gm, '$1')
       .replace(
-        /^(foundWith|listenRaft|expectExisting|observe|token|tls|secretApiAlternate) .*$/gm,
+        /^(foundWith|listenRaft|expectExisting|observe|token|tls|secretRaftAlternate|secretApiAlternate) .*$/gm,
         '',
       );
     const file = join(folder, 'all.toml');

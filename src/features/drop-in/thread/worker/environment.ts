@@ -64,7 +64,7 @@ export function driverWarnings(config: NodeConfig, env: Environment): string[] {
     return warnings;
   }
   const used = ['encryptionKey', 'previousEncryptionKeys', 'secretApi', 'tls'];
-  if ((config.tls as TlsConfig | undefined)?.auto) used.push('secretRaft');
+  if ((config.tls as TlsConfig | undefined)?.auto) used.push('secretRaft', 'secretRaftAlternate');
   const idle = securityKeysIn(config).filter((key) => !used.includes(key));
   if (idle.length > 0)
     warnings.push(
