@@ -204,7 +204,12 @@ export class Node {
     this.engines = new EngineSwitch(this);
     this.joining = new Joining(this);
 
-    this.#ticker = new Ticker(platform, this.timing, (count) => this.#tick(count));
+    this.#ticker = new Ticker(
+      platform,
+      this.timing,
+      (count) => this.#tick(count),
+      options.monitor?.loopDelays,
+    );
     this.#parts = parts.map((open) => open(this));
     this.backups = options.openBackups?.(this);
   }

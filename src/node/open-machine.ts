@@ -15,6 +15,7 @@ import type { EntryThread } from '../state-machine/database/offload.ts';
 import { loadStateMachine } from '../state-machine/state-machine.ts';
 import { runToCompletion, type Sliced } from '../state-machine/time-slicing.ts';
 import type { CheckpointContent, SnapshotStore } from '../storage/contract.ts';
+import type { Probes } from './metrics/monitor.ts';
 import type { OpenApplyThread } from './replica/apply-thread.ts';
 
 export interface OpenMachineOptions extends AvailableEngines {
@@ -22,6 +23,7 @@ export interface OpenMachineOptions extends AvailableEngines {
   readonly platform: Platform;
   readonly limits: NodeLimits;
   readonly logger: Logger;
+  readonly monitor?: Pick<Probes, 'statements'> | undefined;
   /** Threads for applying long entries, if the runtime has any. */
   readonly openApplyThread?: OpenApplyThread | undefined;
   readonly storage: {
@@ -63,6 +65,7 @@ export function* loadMachine(
       random: (out) => platform.entropy.fill(out),
     },
     functions: options.functions,
+    monitor: options.monitor,
     readMemoryBytes: limits.maxReadMemoryBytes,
     maxPageBytes: limits.maxPageBytes,
     maxOpenDatabases: limits.maxOpenDatabases,

@@ -9,6 +9,7 @@ import type { ClientRuntime } from '../client/remote/runtime.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { LinkStatus } from '../flow/contract.ts';
 import type { NodeService } from '../node/contract.ts';
+import type { Probes } from '../node/metrics/monitor.ts';
 import type { OpenThreads, ThreadPool } from '../node/reads/thread-pool.ts';
 import type { NodeStorage } from '../node/recovery/recover.ts';
 import type { OpenApplyThread } from '../node/replica/apply-thread.ts';
@@ -53,6 +54,7 @@ export interface ObserverOptions {
   readonly limits: NodeLimits;
   /** JavaScript functions that reads may call. */
   readonly functions?: ReadFunctions | undefined;
+  readonly monitor?: Pick<Probes, 'statements'> | undefined;
   readonly logger: Logger;
   /** Bytes of entries, and milliseconds, after which a checkpoint is due. */
   readonly checkpoint: { readonly bytes: number; readonly ms: number };

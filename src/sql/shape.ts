@@ -3,7 +3,7 @@
  */
 import { endOfToken, kindAt, skipBlank } from './tokenizer.ts';
 
-/** Maximum characters of input and of output. */
+/** Maximum characters of input by default, and of output. */
 const MAX_READ = 20_000;
 const MAX_SHOWN = 2000;
 /** Tokens that no value can follow. */
@@ -12,6 +12,12 @@ const BEFORE_NAME =
 /** A qualifier's dot, or a comparison with a parameter or a literal. */
 const AFTER_NAME = /^\s*(?:\.(?!\d)|[=<>!]+\s*[?:@$'\d])/;
 const LOOKAHEAD = 16;
+/** The other values that a list may have. */
+const LISTED_VALUE = /(?<=[(,] ?)(?:null|true|false|[-+] ?\?)(?= ?[,)])/gi;
+/** Rows of VALUES that are the same. A row may contain calls. */
+const REPEATED_ROWS = /(\((?:[^()]|\([^()]*\))*\))(?: ?, ?\1)+/g;
+/** What is left of a list or a row at the end of truncated SQL. */
+const CUT_LIST = /(?:(?<=\)) ?, ?(?:\([^()]*)?|(?<=…)[ ,]*)$/;
 
 /**
  * The first tokens of the SQL, with '?' for each token of the `hidden` kinds and ' ' for white
@@ -21,8 +27,9 @@ function* maskedTokens(
   text: string,
   hidden: readonly string[],
   isCompiled: boolean,
+  maxRead: number = MAX_READ,
 ): Generator<string> {
-  const sql = text.slice(0, MAX_READ);
+  const sql = text.slice(0, maxRead);
   let previous = '';
   for (let at = 0; at < sql.length;) {
     const start = skipBlank(sql, at);
@@ -31,7 +38,7 @@ function* maskedTokens(
     at = endOfToken(sql, start);
     const isHidden =
       hidden.includes(kindAt(sql, start)) || (!isCompiled && mayBeString(sql, start, at, previous));
-    previous = previousWords(previous, sql.slice(start, at));
+    if (!isCompiled) previous = previousWords(previous, sql.slice(start, at));
     yield isHidden ? '?' : sql.slice(start, at);
   }
 }
@@ -54,12 +61,19 @@ export function previousWords(previous: string, token: string): string {
  * Statements that differ only in their values or list lengths have the same shape. Unless the SQL `isCompiled`, names in
  * double quotes are hidden wherever they could be strings.
  */
-export function shapeOf(sql: string, isCompiled: boolean = false): string {
-  const shape = [...maskedTokens(sql, ['string', 'blob', 'number', 'parameter'], isCompiled)]
+export function shapeOf(
+  sql: string,
+  isCompiled: boolean = false,
+  maxRead: number = MAX_READ,
+): string {
+  let shape = [...maskedTokens(sql, ['string', 'blob', 'number', 'parameter'], isCompiled, maxRead)]
     .join('')
+    .replace(LISTED_VALUE, '?')
     .replace(/\?(?: ?, ?\?)+/g, '?, …')
-    .replace(/(\(\?(?:, \u2026)?\))(?: ?, ?\1)+/g, '$1')
+    .replace(/(\bin ?\( ?\?)(?= ?\))/gi, '$1, …')
+    .replace(REPEATED_ROWS, '$1')
     .trim();
+  if (sql.length >= maxRead) shape = shape.replace(CUT_LIST, '');
   return shape.length > MAX_SHOWN ? `${shape.slice(0, MAX_SHOWN).toWellFormed()}…` : shape;
 }
 

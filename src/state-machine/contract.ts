@@ -45,6 +45,7 @@ import type { Keys } from './sessions/idempotency-keys.ts';
 import type { SessionsView } from './sessions/sessions.ts';
 import type { ClusterSettings } from './settings/settings.ts';
 import type { StateModule } from './state-module.ts';
+import type { ProbeSource, Tally } from './statement-probe.ts';
 import type { ApplyScheduler } from './time-slicing.ts';
 
 /** The SQL engines of a node. The log decides which one is in force. */
@@ -78,6 +79,7 @@ export interface StateMachineOptions extends AvailableEngines {
   readonly thread?: EntryThread | undefined;
   /** Opens further threads like `thread`. Without them, trials beside other databases run on the calling thread. */
   readonly trialThreads?: TrialThreadOptions | undefined;
+  readonly monitor?: ProbeSource | undefined;
 }
 
 /** Storage for a database that is larger than its page cache. */
@@ -107,6 +109,8 @@ export interface ReadRequest {
   readonly compileMode?: CompileMode | undefined;
   /** The time zone of `'localtime'`, as in `util/time-zone.ts`. Default: UTC. */
   readonly timeZone?: string | undefined;
+  /** The database in whose statement totals it counts. Absent for the node's own reads. */
+  readonly countsIn?: DatabaseId | undefined;
   /** It throws `indexCheckError` while the database is held. */
   readonly awaitsIndexCheck?: boolean | undefined;
   /** Whether a thread that compiles the statement also reports what `tablesRead` would return. */
@@ -128,6 +132,10 @@ export interface ReadCursor {
   readonly columns: readonly Column[];
   /** The log index of the snapshot. */
   readonly index: LogIndex;
+  /** Where its owner counts it. See `ReadRequest.countsIn`. */
+  readonly tally?: Tally | undefined;
+  /** The time spent in `next`. */
+  readonly runMs?: number;
   /** Whether `next` failed because of `maxStepMs`, while there was time left until the deadline. */
   readonly outOfStep?: boolean;
   /** See `Pin.exceeds`. */
@@ -180,6 +188,8 @@ export interface DetachedRead {
   /** Set instead of `values` if the statement has not been compiled. */
   readonly unchecked?: UncheckedRead | undefined;
   readonly limits: EngineLimits;
+  /** See `ReadCursor.tally`. */
+  readonly tally?: Tally | undefined;
   /** Must always be called, to unpin the pages. */
   release(): void;
 }

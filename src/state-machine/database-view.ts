@@ -9,7 +9,7 @@ import {
 import { PAGE_SIZE, type PageStore, type Pin, type PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
-import type { QuorliteError } from '../util/error.ts';
+import { QuorliteError } from '../util/error.ts';
 import {
   type DatabaseId,
   type DatabaseInfo,
@@ -433,9 +433,23 @@ export class DatabaseView extends WholeMachine implements StateMachine {
     const thread =
       (this.hasThread && own) ||
       inProcessThread(this.engine, this.features, options.scheduler ?? null);
-    const trial = new Trial(thread, state.store, request, done);
+    const trial = new Trial(thread, state.store, request, this.#countingFailure(request, done));
     state.startTrial(trial, index + 1);
     return () => trial.discard();
+  }
+
+  /** A trial that fails or is stopped has no log entry that would count it. */
+  #countingFailure({ body }: TrialRequest, done: (end: TrialEnd) => void): (end: TrialEnd) => void {
+    const { monitor, readHost } = this.#core.options;
+    const probe = monitor?.statements;
+    if (probe === undefined) return done;
+    const startedAt = readHost.monotonicMs();
+    return (end) => {
+      const error = end ? end.error : new QuorliteError('ABORTED', 'the trial was stopped');
+      const ms = readHost.monotonicMs() - startedAt;
+      if (error) probe.wrote(this.database.id, body, ms, { ok: false, index: 0, error });
+      done(end);
+    };
   }
 
   /** Only for a state machine that leaves the log: see `MachineCore.hasLeftLog`. */

@@ -26,7 +26,11 @@ const STATEMENT_MS = 25;
 /** Without `scheduler`, work never yields. */
 export class TimeSlicer implements StatementWatch {
   readonly #scheduler: ApplyScheduler | null;
+  readonly #clock: Pick<ApplyScheduler, 'now'> | null;
   #until = Number.POSITIVE_INFINITY;
+  /** The last clock reading of `due` or `run`, and the sum of the times between slices. */
+  #readAt = 0;
+  #pausedMs = 0;
   /**
    * When the running statement finished its first step. Most finish earlier and never read the
    * clock.
@@ -38,8 +42,18 @@ export class TimeSlicer implements StatementWatch {
   #waits = false;
   #resume: () => void = () => {};
 
-  constructor(scheduler: ApplyScheduler | null) {
+  /** `clock` measures `workedMs` for work that never yields. */
+  constructor(
+    scheduler: ApplyScheduler | null,
+    clock: Pick<ApplyScheduler, 'now'> | null = scheduler,
+  ) {
     this.#scheduler = scheduler;
+    this.#clock = clock;
+  }
+
+  /** A clock that stands still between slices, as of the last call of `due`. Reading it costs nothing. */
+  get workedMs(): number {
+    return this.#readAt - this.#pausedMs;
   }
 
   /** Whether work has started and not finished. */
@@ -52,7 +66,9 @@ export class TimeSlicer implements StatementWatch {
    * rows.
    */
   due(): boolean {
-    return this.#scheduler !== null && this.#scheduler.now() >= this.#until;
+    if (this.#clock === null) return false;
+    this.#readAt = this.#clock.now();
+    return this.#readAt >= this.#until;
   }
 
   begin(): void {
@@ -93,7 +109,12 @@ export class TimeSlicer implements StatementWatch {
     this.#busy = true;
     const scheduler = this.#scheduler;
     this.#waits = false;
-    if (scheduler !== null) this.#until = scheduler.now() + SLICE_MS;
+    if (scheduler !== null) {
+      const now = scheduler.now();
+      this.#pausedMs += now - this.#readAt;
+      this.#readAt = now;
+      this.#until = now + SLICE_MS;
+    }
     let error: unknown = null;
     try {
       if (!work.next().done) {

@@ -5,6 +5,7 @@
 
 import type { NodeTracing, TraceParent } from '../../tracing/contract.ts';
 import type { Metric, NodeService } from '../contract.ts';
+import type { StatementTotals } from '../reports/totals/statement-totals.ts';
 import { Histogram } from './histogram.ts';
 import { meteredService } from './metered-service.ts';
 import { RequestMeter } from './requests.ts';
@@ -18,11 +19,15 @@ export interface MeteredEndpoint {
 }
 
 /** The part of the monitor that the replica loop reports to. */
-export type Probes = Pick<Monitor, 'applies' | 'tracing'>;
+export type Probes = Pick<Monitor, 'applies' | 'loopDelays' | 'statements' | 'tracing'>;
 
 export class Monitor {
   readonly syncs: Histogram = new Histogram();
   readonly applies: Histogram = new Histogram();
+  /** How late the timer of each Raft tick was. */
+  readonly loopDelays: Histogram = new Histogram();
+  /** Set on servers, once the node has opened. */
+  statements: StatementTotals | undefined;
   readonly tracing: NodeTracing | undefined;
   readonly #monotonicMs: () => number;
   readonly #endpoints = new Map<string, MeteredEndpoint>();

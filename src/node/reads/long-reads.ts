@@ -6,6 +6,7 @@
 import { INSTANCE_WAIT_TICKS } from '../../../wasm/limits.ts';
 import type { ReadCursor, ReadRequest } from '../../state-machine/contract.ts';
 import { ThreadRequired } from '../../state-machine/reads/prepare.ts';
+import type { Tally } from '../../state-machine/statement-probe.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
@@ -114,12 +115,16 @@ export class LongReads {
     let index = 0;
     let lag: () => number | null = noLag;
     let hold: Hold | null = null;
-    const leave = (): boolean => {
+    let tally: Tally | undefined;
+    let startedAt = 0;
+    const leave = (error?: QuorliteError | null): boolean => {
       hold?.release();
-      return this.#running.delete(end);
+      if (!this.#running.delete(end)) return false;
+      tally?.add('query', this.#deps.now() - startedAt, rows.length, error?.code);
+      return true;
     };
     const end = (error: QuorliteError): void => {
-      if (!leave()) return;
+      if (!leave(error)) return;
       handle.stop();
       done(error, null);
     };
@@ -134,6 +139,8 @@ export class LongReads {
       detach: () => {
         const detached = this.#deps.stateMachine(query.database).detachRead!(request);
         index = detached.index;
+        tally = detached.tally;
+        if (tally) startedAt = this.#deps.now();
         lag = this.#lagOfNow();
         hold = this.#streams.hold(query, detached.pin, end);
         return detached;
@@ -147,7 +154,7 @@ export class LongReads {
           handle.more();
         },
         ended: (error, columns) => {
-          if (!leave()) return;
+          if (!leave(error)) return;
           if (error) done(error, null);
           else {
             const result = { columns, rows, index, lagMs: lag(), ...(tables && { tables }) };
@@ -179,10 +186,15 @@ export class LongReads {
     const cursor = this.#deps.stateMachine(request.database).openRead(read);
     const lag = this.#lagOfNow();
     const rows: SqlValue[][] = [];
-    const finish = (error: QuorliteError | null): void => {
-      if (!this.#running.delete(finish)) return;
-      const { columns, index } = cursor;
+    const leave = (error: QuorliteError | null): boolean => {
+      if (!this.#running.delete(finish)) return false;
+      cursor.tally?.add('query', cursor.runMs ?? 0, rows.length, error?.code);
       cursor.close();
+      return true;
+    };
+    const finish = (error: QuorliteError | null): void => {
+      if (!leave(error)) return;
+      const { columns, index } = cursor;
       if (error) done(error, null);
       else done(null, { columns, rows, index, lagMs: lag() });
     };
@@ -204,9 +216,7 @@ export class LongReads {
     };
     this.#running.set(finish, { query: request, openedAt: this.#deps.now(), end: finish });
     this.#deps.scheduler.after(slice, request.database);
-    return () => {
-      if (this.#running.delete(finish)) cursor.close();
-    };
+    return () => void leave(null);
   }
 
   /**

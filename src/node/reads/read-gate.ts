@@ -620,6 +620,7 @@ export class ReadGate {
       scope: request.scope,
       timeZone: request.timeZone,
       awaitsIndexCheck: !request.isMaintenance,
+      countsIn: request.isMaintenance ? undefined : (request.database ?? MAIN_ID),
       compileMode: this.#deps.threads?.isUsable ? 'inline' : 'ordinary',
       tables: request.tables,
       onPages: request.onPages,

@@ -8,6 +8,7 @@
 import type { Pin } from '../../../wasm/page-store.ts';
 import type { DetachedRead, ReadCursor, ReadRequest } from '../../state-machine/contract.ts';
 import { ranTooLong } from '../../state-machine/reads/read-errors.ts';
+import type { Tally } from '../../state-machine/statement-probe.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { Shares } from '../../util/shares.ts';
 import { SLOWEST_BYTES_PER_MS, UnreadBytes } from '../../util/slow-transfer.ts';
@@ -173,6 +174,11 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
   #thread: ThreadRows | null = null;
   /** The snapshot for the thread. */
   #threadPin: Pin | null = null;
+  #tally: Tally | undefined;
+  #rows = 0;
+  /** When a thread took the stream, and for how long the consumer has waited for that thread. */
+  #threadAt = Infinity;
+  #threadMs = 0;
   #isOpen = true;
   /** The error that aborted the stream, for the next call. */
   #ended: QuorliteError | null = null;
@@ -194,6 +200,7 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
     this.usedAt = this.openedAt;
     this.#deps = deps;
     this.#cursor = cursor;
+    this.#tally = cursor?.tally;
     this.#request = request;
     this.#detached = detached;
     this.#closed = closed;
@@ -214,6 +221,8 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
       detach: () => {
         const detached = stateMachine(this.query.database).detachRead!(this.#request);
         this.index = detached.index;
+        this.#tally = detached.tally;
+        this.#threadAt = now();
         this.#threadPin = detached.pin;
         return detached;
       },
@@ -264,6 +273,8 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
     this.#cursor?.close();
     this.#closed();
     this.#thread?.stop(this.#ended ?? undefined);
+    const ms = (this.#cursor?.runMs ?? 0) + this.#threadMs;
+    this.#tally?.add('stream', ms, this.#rows, this.#ended?.code);
   }
 
   end(error: QuorliteError): void {
@@ -301,8 +312,9 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
       else this.#fail(error, callback);
       return;
     }
-    if (done) this.close();
     if (done || rows.length >= maxRows) {
+      this.#rows += rows.length;
+      if (done) this.close();
       this.#stay();
       callback(null, rows, done);
     } else if (this.#canMove && this.#deps.threads?.isFree === true) {
@@ -346,6 +358,7 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
       until: Number.POSITIVE_INFINITY,
       detach: () => {
         taken = true;
+        this.#threadAt = this.#deps.now();
         return detached;
       },
       begun: () => this.#cursor!.close(),
@@ -363,7 +376,10 @@ class RowStream implements QueryStream, PinnedReader, RunningRead {
   }
 
   #fromThread(thread: ThreadRows, maxRows: number, callback: PortionCallback): void {
+    const askedAt = this.#deps.now();
     thread.next(maxRows, (error, rows, done) => {
+      this.#threadMs += Math.max(0, this.#deps.now() - Math.max(askedAt, this.#threadAt));
+      this.#rows += rows.length;
       if (done) this.close();
       callback(error, rows, done);
     });

@@ -12,17 +12,24 @@ export class Ticker {
   readonly #platform: Platform;
   readonly #timing: Timing;
   readonly #onTicks: (count: number) => void;
+  readonly #delays: { observe(ms: number): void } | undefined;
   #timer: TimerHandle | null = null;
   /** A random phase keeps nodes from ticking in step (rule E5). */
   #origin: number;
   #delivered = 0;
 
-  constructor(platform: Platform, timing: Timing, onTicks: (count: number) => void) {
+  constructor(
+    platform: Platform,
+    timing: Timing,
+    onTicks: (count: number) => void,
+    delays?: { observe(ms: number): void },
+  ) {
     const phase = new Uint8Array(1);
     platform.entropy.fill(phase);
     this.#platform = platform;
     this.#timing = timing;
     this.#onTicks = onTicks;
+    this.#delays = delays;
     this.#origin = platform.clock.monotonicMs() - (phase[0]! / 256) * timing.tickMs;
   }
 
@@ -44,7 +51,10 @@ export class Ticker {
   #schedule(): void {
     const next = this.#origin + (this.#delivered + 1) * this.#timing.tickMs;
     const wait = Math.max(0, next - this.#platform.clock.monotonicMs());
-    this.#timer = this.#platform.timers.after(wait, () => this.#fire());
+    this.#timer = this.#platform.timers.after(wait, () => {
+      this.#delays?.observe(Math.max(0, this.#platform.clock.monotonicMs() - next));
+      this.#fire();
+    });
   }
 
   #fire(): void {

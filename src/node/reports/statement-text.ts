@@ -11,8 +11,9 @@ import type { WriteRequest } from '../contract.ts';
 
 /** Maximum characters of SQL in a log line. */
 export const MAX_SQL_LENGTH = 2000;
-/** Maximum bytes of an operation that are encoded and read. */
+/** Maximum bytes of an operation that are encoded and read, besides its SQL. */
 const MAX_BYTES = 64 * 1024;
+const DECODER = new TextDecoder();
 
 /** Names of the operations that run SQL, by code. */
 const NAMES: ReadonlyMap<number, string> = new Map(
@@ -28,25 +29,33 @@ export interface LoggedStatement {
 }
 
 /** Truncates long SQL without splitting a surrogate pair. */
-export function shorten(sql: string): string {
-  if (sql.length <= MAX_SQL_LENGTH) return sql;
-  const isWithin = sql.codePointAt(MAX_SQL_LENGTH - 1)! > 0xffff;
-  return `${sql.slice(0, MAX_SQL_LENGTH - (isWithin ? 1 : 0))}…`;
+export function shorten(sql: string, maxLength: number = MAX_SQL_LENGTH): string {
+  if (sql.length <= maxLength) return sql;
+  const isWithin = sql.codePointAt(maxLength - 1)! > 0xffff;
+  return `${sql.slice(0, maxLength - (isWithin ? 1 : 0))}…`;
+}
+
+/** Up to `maxBytes` of the SQL that is encoded at the offset `at`. */
+export function sqlAt(bytes: Uint8Array, at: number, maxBytes: number): string {
+  const input = new ByteReader(bytes, at);
+  return DECODER.decode(input.raw(Math.min(input.uint(), input.remaining, maxBytes)));
 }
 
 /**
  * Describes a write for the log; null for session operations. It tolerates operations that cannot
- * be encoded.
+ * be encoded. `maxLength` limits its `texts`.
  */
 export function statementOf(
   { operation }: Pick<WriteRequest, 'operation'>,
   withText: boolean,
   callName: (code: number) => string,
+  maxLength: number = MAX_SQL_LENGTH,
 ): LoggedStatement | null {
+  const maxBytes = withText ? MAX_BYTES + 3 * maxLength : 1;
   const bytes =
-    operation instanceof Uint8Array ? operation : encodePrefix(operation, withText ? MAX_BYTES : 1);
+    operation instanceof Uint8Array ? operation : encodePrefix(operation, maxBytes, maxLength);
   const op = NAMES.get(bytes[0]!);
-  if (op !== undefined) return withText ? withTexts(op, bytes) : { op, sql: undefined };
+  if (op !== undefined) return withText ? withTexts(op, bytes, maxLength) : { op, sql: undefined };
   if (isStep(bytes[0]))
     return (withText && stepWithText(bytes)) || { op: 'transaction', sql: undefined };
   if (bytes[0] === Op.settings)
@@ -58,10 +67,12 @@ export function statementOf(
 /** A writer that throws when it reaches a size limit. */
 class PrefixWriter extends ByteWriter {
   readonly #maxBytes: number;
+  readonly #maxLength: number;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, maxLength: number) {
     super();
     this.#maxBytes = maxBytes;
+    this.#maxLength = maxLength;
   }
 
   override reserve(count: number): void {
@@ -70,12 +81,16 @@ class PrefixWriter extends ByteWriter {
   }
 
   override text(value: string): void {
-    super.text(shorten(value));
+    super.text(shorten(value, this.#maxLength));
   }
 }
 
-function encodePrefix(write: (out: ByteWriter) => void, maxBytes: number): Uint8Array {
-  const out = new PrefixWriter(maxBytes);
+function encodePrefix(
+  write: (out: ByteWriter) => void,
+  maxBytes: number,
+  maxLength: number,
+): Uint8Array {
+  const out = new PrefixWriter(maxBytes, maxLength);
   try {
     write(out);
   } catch {
@@ -90,7 +105,8 @@ function stepWithText(bytes: Uint8Array): LoggedStatement | null {
   try {
     const { action, statement, operation } = decodeStep(bytes);
     if (operation !== undefined) return withTexts(NAMES.get(operation[0]!)!, operation);
-    if (statement !== undefined) return withTexts(op, statement, (texts) => texts.text(SQL_TEXT));
+    if (statement !== undefined)
+      return withTexts(op, statement, MAX_SQL_LENGTH, (texts) => texts.text(SQL_TEXT));
     const isEnd = action === 'commit' || action === 'rollback';
     const sql = (isEnd ? action : `begin ${action}`).toUpperCase();
     return { op, sql, texts: [sql] };
@@ -107,9 +123,11 @@ function patchIn(bytes: Uint8Array): string | undefined {
 function withTexts(
   op: string,
   bytes: Uint8Array,
+  maxLength: number = MAX_SQL_LENGTH,
   read: (texts: ByteReader) => unknown = readOperation,
 ): LoggedStatement {
-  const texts = new SqlCollector(bytes.subarray(0, MAX_BYTES));
+  const texts = new SqlCollector(bytes.subarray(0, MAX_BYTES + maxLength));
+  texts.maxLength = maxLength;
   try {
     read(texts);
   } catch {
@@ -121,6 +139,7 @@ function withTexts(
 /** Collects the SQL strings from the prefix of an operation. */
 class SqlCollector extends ByteReader {
   readonly found: string[] = [];
+  maxLength: number = MAX_SQL_LENGTH;
   #length = 0;
 
   /** Disables the count checks, because lists may be truncated. */
@@ -131,10 +150,10 @@ class SqlCollector extends ByteReader {
   override text(label?: string): string {
     if (label !== SQL_TEXT) return super.text();
     const bytes = this.raw(Math.min(this.uint(), this.end - this.at));
-    const sql = new TextDecoder().decode(bytes.subarray(0, 4 * MAX_SQL_LENGTH));
+    const sql = DECODER.decode(bytes.subarray(0, 4 * this.maxLength));
     this.found.push(sql);
     this.#length += sql.length;
-    if (this.#length > MAX_SQL_LENGTH) throw new RangeError('enough');
+    if (this.#length > this.maxLength) throw new RangeError('enough');
     return sql;
   }
 }

@@ -8,6 +8,7 @@ import { amendError, asQuorliteError, type QuorliteError } from '../../util/erro
 import type { LoanGrant } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
+import type { StatementTotals } from '../reports/totals/statement-totals.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { isLeaderChange } from '../writes/write-errors.ts';
 import type { SqlOrder } from '../writes/write-queues.ts';
@@ -81,6 +82,10 @@ export class Executor {
     });
   }
 
+  get #probe(): StatementTotals | undefined {
+    return this.#host.options.monitor?.statements;
+  }
+
   send(holder: Holder, input: Input): void {
     for (const effect of this.#transitions.apply(holder, input, this.#host.now()))
       this.#execute(holder, effect);
@@ -111,6 +116,7 @@ export class Executor {
       case 'leaveLock':
         effect.transaction.view.isSlow =
           this.#writing.leave(effect.transaction)?.isSlow ?? effect.transaction.view.isSlow;
+        this.#reportHold(holder, null);
         database.lock.release(holder, null, false);
         break;
       case 'sleep':
@@ -154,6 +160,8 @@ export class Executor {
           if (!effect.isProposed) this.turns.ended(holder, effect.why);
         }
         this.#hooks.ended(holder, effect.why);
+        if (effect.snapshot !== null || holder.kind === 'lock')
+          this.#reportHold(holder, effect.why);
         if (--database.holders === 0)
           for (const views of [this.#writing, this.#reading])
             views.release(machine.database.id, this.#host.now());
@@ -184,6 +192,11 @@ export class Executor {
       default:
         unreachable(effect);
     }
+  }
+
+  #reportHold(holder: Holder, why: QuorliteError | null): void {
+    const hasBlocked = holder.holdsLock && holder.database.lock.hasHadWaiters;
+    if (hasBlocked && holder.startedAt > 0) this.#probe?.held(holder, why?.code);
   }
 
   /**
@@ -220,12 +233,14 @@ export class Executor {
       this.end(transaction, transactionEnded('the SQL engine changed'));
       return;
     }
-    const { statement } = must(transaction.work);
+    const work = must(transaction.work);
+    const { statement } = work;
     // Take the time now: the statement may have waited for the lock, after writes with later timestamps.
     statement.wall = this.#wall(transaction, transaction.transcript.at(-1)?.wall);
     this.#ids.run(this.#viewsOf(transaction), transaction, statement, (result) => {
       if (result.type === 'ended')
         result = { ...result, answer: withHint(transaction, result.answer) };
+      if (result.answer) this.#probe?.ranStep(transaction, work, result.answer);
       this.send(transaction, { type: 'ran', result });
     });
   }
@@ -274,6 +289,7 @@ export class Executor {
     // A fast chain goes into one entry. Otherwise the next holder starts in a new event-loop tick, because a thousand
     // transactions may finish together.
     const mustYield = hasWaited && inherited === null;
+    if (holder.kind === 'transaction' && holder.work === null) this.#probe?.begun(holder);
     this.send(holder, { type: 'granted', snapshot, mustYield });
   }
 

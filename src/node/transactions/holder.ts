@@ -36,7 +36,10 @@ export interface Request {
 export interface Work {
   readonly command: Command;
   readonly statement: Recorded;
+  readonly arrivedAt: number;
   since: number;
+  /** Its time in views so far. `Views` updates it. */
+  runMs: number;
 }
 
 /** `transitions.ts` has the diagram. All times are monotonic milliseconds. */

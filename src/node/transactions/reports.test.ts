@@ -39,7 +39,8 @@ function setUp() {
   const statement = { bytes, position: 0, flags: 0, wall: 0, digest: 0 };
   database.lock.acquire(holder);
   holder.snapshot = fakeSnapshot();
-  holder.state = { name: 'running', work: { command, statement, since: 0 } };
+  const work = { command, statement, arrivedAt: 0, since: 0, runMs: 0 };
+  holder.state = { name: 'running', work };
   const reports = new Reports(host, (...end) => ended.push(end));
   return { reports, database, long, holder, statement, clock, logged, ended };
 }

@@ -265,7 +265,7 @@ export class Transitions {
     const given = step.flags & (FLAG_DISTINCT | OUTSIDE_UTC.statement);
     const flags = given | (step.action === 'script' ? FLAG_SCRIPT : 0);
     const statement = { bytes, position, flags, wall: 0, digest: 0 };
-    const work = { command, statement, since: this.#now };
+    const work = { command, statement, arrivedAt: this.#now, since: this.#now, runMs: 0 };
     const needsLock = mode === 'deferred' && !holder.holdsLock && writes(bytes);
     if (needsLock) return awaitLock(holder, work);
     const startsConcurrently = holder.draft !== null && holder.snapshot === null;

@@ -122,6 +122,9 @@ class Lane {
     const running = this.#thread
       ? this.#inThread(this.#thread, transaction, work)
       : this.#view.run(work, must(transaction.snapshot).pages);
+    const { clock } = this.#options.platform;
+    const timed = this.#options.monitor?.statements && transaction.work;
+    const startedAt = timed ? clock.monotonicMs() : 0;
     let result: ViewResult;
     const kept = keeping(running, (it) => {
       result = it;
@@ -129,6 +132,7 @@ class Lane {
     this.#slicer.run(kept, (error) => {
       if (error !== null) result = { type: 'ended', answer: asQuorliteError(error, 'not-applied') };
       if (result.type !== 'answered') this.#current = null;
+      if (timed) timed.runMs += clock.monotonicMs() - startedAt;
       done(result);
       this.#nextSoon();
     });

@@ -79,6 +79,8 @@ export class WriteLock<Holder extends Holding> {
   #reserved: (() => void) | null = null;
   /** Whether the reservation did not wait for the holder. */
   #isShared = false;
+  /** Whether `checkWrites` has seen the holder block another writer. */
+  #hasHadWaiters = false;
 
   constructor(deps: LockDeps<Holder>) {
     this.#deps = deps;
@@ -118,6 +120,11 @@ export class WriteLock<Holder extends Holding> {
   /** The number of writes and holders in the queue, and in that of the leader if the lock is borrowed. */
   get waiting(): number {
     return this.#queue.size + (this.#holder?.snapshot?.loan?.waiting ?? 0);
+  }
+
+  /** Whether the holder makes other writers wait, or has done so until they gave up. */
+  get hasHadWaiters(): boolean {
+    return this.#hasHadWaiters || this.waiting > 0 || (this.isReserved && !this.#isShared);
   }
 
   /** Whether the next waiter can inherit the holder's snapshot. */
@@ -224,6 +231,7 @@ export class WriteLock<Holder extends Holding> {
   #grant(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void {
     const deps = this.#deps;
     this.#holder = holder;
+    this.#hasHadWaiters = false;
     this.#chain = inherited === null ? 0 : this.#chain + 1;
     if (holder.admitsWrites) this.#admitWrites();
     const keptLoan = deps.loan?.current();
@@ -259,6 +267,7 @@ export class WriteLock<Holder extends Holding> {
 
   /** Called periodically. See `LockQueue.checkWrites`. */
   checkWrites(): void {
+    this.#hasHadWaiters = this.hasHadWaiters;
     this.#queue.checkWrites();
   }
 

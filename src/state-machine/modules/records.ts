@@ -270,6 +270,10 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
     return this.#shape.endsAt(value) > now ? value : this.#shape.successor?.(value, now, key);
   }
 
+  get order(): RecordOrder<V> | undefined {
+    return this.#order;
+  }
+
   get isEmpty(): boolean {
     return this.map.size === 0;
   }

@@ -11,6 +11,7 @@ import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { ReadCursor, ReadRequest } from '../contract.ts';
 import { isCrash } from '../database/errors.ts';
 import { columnsOf } from '../database/statement-facts.ts';
+import type { Tally } from '../statement-probe.ts';
 import type { TakenReader } from './pool.ts';
 import { lost, readError, tooLarge } from './read-errors.ts';
 
@@ -25,6 +26,8 @@ export class Cursor implements ReadCursor {
   readonly #host: EngineHost;
   /** The same snapshot as the reader's own pin, which is not accessible. */
   readonly #pin: Pin;
+  tally: Tally | undefined;
+  runMs = 0;
   outOfStep = false;
   #leftMs: number;
   #rows = 0;
@@ -67,10 +70,13 @@ export class Cursor implements ReadCursor {
     this.#taken.reader.setDeadline(Math.min(this.#leftMs, maxStepMs));
     try {
       const ended = this.#fill(into, maxRows, start + sliceMs);
-      this.#leftMs -= this.#host.monotonicMs() - start;
+      const ms = this.#host.monotonicMs() - start;
+      this.#leftMs -= ms;
+      this.runMs += ms;
       if (ended) this.#end(false);
       return ended;
     } catch (error) {
+      if (this.tally) this.runMs += this.#host.monotonicMs() - start;
       this.outOfStep = isTimeout(error) && maxStepMs < this.#leftMs;
       this.#end(isCrash(error));
       throw isCrash(error) ? lost(error) : readError(error);

@@ -30,6 +30,7 @@ import { WrongIndexes } from '../database/wrong-indexes.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
+import type { ProbeSource, Tally } from '../statement-probe.ts';
 import { Cursor } from './cursor.ts';
 import { type LocalFunctions, localFunctionsOf } from './local-functions.ts';
 import { type ReaderOptions, ReaderPool } from './pool.ts';
@@ -75,7 +76,7 @@ interface LoadedSchema {
 
 export type ReadsOptions = Pick<
   StateMachineOptions,
-  'engine' | 'readHost' | 'readMemoryBytes' | 'functions'
+  'engine' | 'readHost' | 'readMemoryBytes' | 'functions' | 'monitor'
 > &
   Pick<ReaderOptions, 'isTransient' | 'readMs'>;
 
@@ -83,6 +84,7 @@ export class Reads {
   readonly pool: ReaderPool;
   readonly functions: LocalFunctions | undefined;
   readonly #host: EngineHost;
+  readonly #monitor: ProbeSource | undefined;
   readonly #database: Database;
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
@@ -90,12 +92,13 @@ export class Reads {
   readonly #schemas = new WeakMap<Reader, LoadedSchema>();
 
   constructor(
-    { engine, readHost, readMemoryBytes, functions, isTransient, readMs }: ReadsOptions,
+    { engine, readHost, readMemoryBytes, functions, isTransient, readMs, monitor }: ReadsOptions,
     database: Database,
     settings: () => ClusterSettings,
     applied: () => LogIndex,
   ) {
     this.#host = readHost;
+    this.#monitor = monitor;
     this.functions = localFunctionsOf({ readHost, functions });
     this.#database = database;
     this.#applied = applied;
@@ -129,6 +132,8 @@ export class Reads {
     let text: QueryInfo | undefined;
     let statement: Statement | undefined;
     let trace: PageTrace | undefined;
+    let tally: Tally | undefined;
+    let begun = 0;
     let bound = 0;
     try {
       text = this.#queries.get(sql);
@@ -137,6 +142,8 @@ export class Reads {
       bound = bindValues(statement, text.shape, params);
       reader.setDeadline(canContinue ? sliceFor(text) : deadlineMs);
       if (onPages) trace = reader.tracePages?.();
+      tally = this.#tallyOf(request, text);
+      if (tally) begun = tally.begin();
       const rows: SqlValue[][] = [];
       let bytes = 0;
       while (statement.step()) {
@@ -146,6 +153,7 @@ export class Reads {
         rows.push(withWholeReals(statement.row(), statement.wholeReals));
       }
       text.misses = 0;
+      tally?.end(begun, rows.length);
       const columns = text.columns(statement, this.#database.context.schema);
       const pages = trace?.pages();
       if (pages) onPages!(pages);
@@ -155,12 +163,23 @@ export class Reads {
         if (text) text.misses++;
         return null;
       }
-      throw this.#publicError(error);
+      const failure = this.#publicError(error);
+      if (failure instanceof QuorliteError) tally?.end(begun, 0, failure.code);
+      throw failure;
     } finally {
       trace?.end();
       statement?.reset();
       if (bound > RETAINED_BYTES) statement?.clearBindings();
     }
+  }
+
+  /** `text` is absent if the statement has not been compiled. */
+  #tallyOf({ countsIn, sql }: ReadRequest, text?: QueryInfo): Tally | undefined {
+    if (countsIn === undefined) return undefined;
+    if (text?.tally?.isDropped === false) return text.tally;
+    const tally = this.#monitor?.statements?.tallyOf(countsIn, sql, text !== undefined);
+    if (text) text.tally = tally;
+    return tally;
   }
 
   #prepare(
@@ -238,11 +257,14 @@ export class Reads {
       reader.exec('BEGIN');
       reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
       const statement = this.#prepare(reader, request);
-      const { shape } = this.#infoOf(statement, request.sql);
-      const bound = bindValues(statement, shape, request.params);
+      const text = this.#infoOf(statement, request.sql);
+      const bound = bindValues(statement, text.shape, request.params);
       const retained = bound <= RETAINED_BYTES;
       const { store } = this.#database;
-      return new Cursor(taken, statement, retained, request, this.#host, this.#applied(), store);
+      const index = this.#applied();
+      const cursor = new Cursor(taken, statement, retained, request, this.#host, index, store);
+      cursor.tally = this.#tallyOf(request, text);
+      return cursor;
     } catch (error) {
       broken = isCrash(error);
       if (!broken) reader.exec('ROLLBACK');
@@ -262,7 +284,10 @@ export class Reads {
   }
 
   #detach(request: ReadRequest): DetachedRead {
-    const read = this.#checked(request) ?? uncheckedRead(request);
+    const read = this.#checked(request) ?? {
+      ...uncheckedRead(request),
+      tally: this.#tallyOf(request),
+    };
     const pin = this.#database.store.pin('expirable');
     return {
       ...read,
@@ -278,13 +303,14 @@ export class Reads {
    * Compiles and binds locally, so that an invalid read fails here. The thread sees the same
    * commit. Returns null if only the thread may compile the statement.
    */
-  #checked(request: ReadRequest): Pick<DetachedRead, 'sql' | 'values'> | null {
+  #checked(request: ReadRequest): Pick<DetachedRead, 'sql' | 'values' | 'tally'> | null {
     if (request.compileMode === 'thread') return null;
     try {
       const statement = this.#prepare(this.pool.instant(), request);
-      const { shape } = this.#infoOf(statement, request.sql);
+      const text = this.#infoOf(statement, request.sql);
+      const values = valuesOf(text.shape, request.params);
       // For a PRAGMA, the SQL may be its substitute.
-      return { sql: statement.sql, values: valuesOf(shape, request.params) };
+      return { sql: statement.sql, values, tally: this.#tallyOf(request, text) };
     } catch (error) {
       if (error instanceof ThreadRequired) return null;
       throw error;
@@ -365,6 +391,7 @@ class QueryInfo {
   readonly readsPages: boolean;
   /** Consecutive runs that did not fit in their slice. */
   misses = 0;
+  tally: Tally | undefined;
   #columns: readonly Column[] = NO_COLUMNS;
   #schema = -1;
 

@@ -92,6 +92,8 @@ export interface AdmittedEntry {
   readonly senders?: readonly number[] | undefined;
   /** Written by the code that runs each command. */
   readonly outcomes: CommandOutcome[];
+  /** The running time of each command's SQL, if it is measured. It differs between replicas, and is only for monitoring. */
+  readonly runMs?: (number | undefined)[] | undefined;
   hasCalls(start: number): boolean;
 }
 
@@ -154,6 +156,7 @@ export class Admission implements AdmittedEntry {
   readonly scopes: string[] = [];
   readonly senders: number[] = [];
   readonly outcomes: CommandOutcome[] = [];
+  readonly runMs: (number | undefined)[] = [];
   readonly originals: number[] = [];
   readonly #sessions: (Session | null)[] = [];
   readonly #sequences: number[] = [];

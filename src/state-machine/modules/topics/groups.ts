@@ -19,6 +19,7 @@ import type { BoundValue, SqlValue } from '../../../wire/value.ts';
 import { positionAt, resolvePosition, withSeries } from '../../history/numbering.ts';
 import { integerIn, listIn, MAX_LEASE_MS, textIn, waitIn } from '../arguments.ts';
 import type { ModuleResult, Operate, RecordModule } from '../contract.ts';
+import type { ModuleRecords } from '../records.ts';
 import {
   eventOf,
   firstAfter,
@@ -31,7 +32,7 @@ import {
   rowOf,
   topicIn,
 } from './reads.ts';
-import type { Claim, TopicGroup, TopicRecord } from './records.ts';
+import type { Claim, TopicGroup, TopicOrder, TopicRecord } from './records.ts';
 
 /** Across all topics of a database. */
 const MAX_GROUPS = 10_000;
@@ -263,10 +264,22 @@ export function topicOfGroup(key: string): string {
 function entryOf(records: Records, key: string, { after, claims, gaps }: TopicGroup): SqlValue[] {
   const cut = key.lastIndexOf('/');
   const topic = topicOfGroup(key);
-  const fresh =
-    (headOf(records, topic)?.last ?? 0) + 1 - firstAfter(records, topic, positionIn(after)!);
+  const fresh = undelivered(records, topic, after);
   const taken = claims.filter(({ takenAt, endsAt }) => takenAt > 0 && endsAt !== DUE).length;
   return [topic, key.slice(cut + 1), fresh + claims.length - taken, taken, gaps];
+}
+
+/** For each group, the number of events that no consumer has acknowledged. */
+export function backlogs(records: ModuleRecords<TopicRecord>, now: number): number[] {
+  const committed = { get: (key: string) => records.committed(key, now) };
+  return Array.from((records.order as TopicOrder).groups, (key) => {
+    const { after, claims } = committed.get(key) as TopicGroup;
+    return undelivered(committed, topicOfGroup(key), after) + claims.length;
+  });
+}
+
+function undelivered(records: Pick<Records, 'get'>, topic: string, after: string): number {
+  return (headOf(records, topic)?.last ?? 0) + 1 - firstAfter(records, topic, positionIn(after)!);
 }
 
 function groupOf(records: Records, key: string): TopicGroup | undefined {

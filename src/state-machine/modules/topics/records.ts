@@ -99,6 +99,8 @@ interface TopicUsage {
 }
 
 export class TopicOrder implements RecordOrder<TopicRecord> {
+  /** The keys of the consumer groups, for metrics. */
+  readonly groups: Set<string> = new Set();
   readonly #topics = new Map<string, TopicUsage>();
   /** Largest topic first. In `#byEvents`, empty topics precede all others. */
   readonly #byEvents = new DueHeap<string>();
@@ -110,14 +112,16 @@ export class TopicOrder implements RecordOrder<TopicRecord> {
 
   added(key: string, record: TopicRecord, bytes: number): void {
     if (key === '') this.#removedIndex = record as LogIndex;
-    if (typeof record === 'number' || isGroup(record)) return;
-    if ('last' in record) this.#usageOf(key.slice(HEAD.length)).head = record;
+    if (typeof record === 'number') return;
+    if (isGroup(record)) this.groups.add(key);
+    else if ('last' in record) this.#usageOf(key.slice(HEAD.length)).head = record;
     else this.#count(key, 1, bytes);
   }
 
   removed(key: string, record: TopicRecord, bytes: number): void {
-    if (typeof record === 'number' || isGroup(record)) return;
-    if ('last' in record) {
+    if (typeof record === 'number') return;
+    if (isGroup(record)) this.groups.delete(key);
+    else if ('last' in record) {
       const usage = this.#usageOf(key.slice(HEAD.length));
       usage.head = null;
       if (usage.events === 0) this.#forget(usage);
