@@ -192,6 +192,11 @@ export interface Raft {
    */
   propose(record: Uint8Array, kind: EntryKind, flags?: number): Entry | ProposeRefusal;
   /**
+   * Appends commands on a leader that has just been elected, regardless of the limit on uncommitted bytes. It commits nothing
+   * before them, so every read of its term sees them (rule L1).
+   */
+  proposeFirst(record: Uint8Array): void;
+  /**
    * Proposes a membership change. Changes are serialised (rule M1), and a change of voters is joint
    * (rule M3).
    */

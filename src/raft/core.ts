@@ -100,6 +100,8 @@ export class Core {
   hasShortcuts: boolean = false;
   /** Leader: the highest index that it has announced to any follower (rule F2). */
   announced: LogIndex = 0;
+  /** Leader: the lowest index that it may commit. See `Raft.proposeFirst`. */
+  firstCommit: LogIndex = 0;
 
   /** Follower: the current leader's replication session. */
   leaderSession: number = 0;

@@ -143,6 +143,14 @@ class RaftCore implements Raft {
     return entry;
   }
 
+  proposeFirst(record: Uint8Array): void {
+    const core = this.#input();
+    if (core.role !== 'leader') return;
+    core.firstCommit = core.log.last + 1;
+    core.log.append(stampEntry(record, core.term, core.firstCommit, EntryKind.commands));
+    core.uncommittedBytes += record.length;
+  }
+
   readIndex(context: number, leaseMs: number = 0): void {
     readIndex(this.#input(), context, leaseMs);
   }

@@ -229,7 +229,7 @@ export function maybeCommit(core: Core): void {
   let index = quorumValue(core.membership, (each) => core.progress.get(each)?.counted ?? 0);
   for (const holder of core.leaseHolders)
     index = Math.min(index, core.progress.get(holder)?.match ?? 0);
-  if (index <= log.commit || log.termAt(index) !== core.term) return;
+  if (index < core.firstCommit || index <= log.commit || log.termAt(index) !== core.term) return;
   const wasReady = isReady(core);
   const mayHoldReads = core.announced > log.commit;
   core.uncommittedBytes -= log.bytesOf(log.commit + 1, index);

@@ -93,6 +93,7 @@ function endLeadership(core: Core): void {
   core.transfer = null;
   core.leaseHolders = [];
   core.announced = 0;
+  core.firstCommit = 0;
   core.uncommittedBytes = 0;
   core.snapshotRequests = [];
 }

@@ -37,7 +37,7 @@ export const Op = {
   closeSession: 17,
   /**
    * Advances the log's clock so that records expire. The leader proposes it when there are no
-   * writes.
+   * writes. From feature level 8, a new leader's first tick can report an outage.
    */
   tick: 18,
   /** A node proposes it at a limit of a token or database. It requires feature level 6. */
@@ -160,7 +160,7 @@ export type Operation =
   | { readonly op: 'openSession'; readonly session: number }
   | { readonly op: 'closeSession'; readonly session: number }
   | { readonly op: 'evictSession'; readonly session: number }
-  | { readonly op: 'tick' }
+  | { readonly op: 'tick'; readonly outageMs?: number }
   | { readonly op: 'settings'; readonly patch: { readonly [name: string]: number } }
   /** A module operation. */
   | { readonly op: 'call'; readonly code: number; readonly params: Params | undefined };
@@ -290,7 +290,10 @@ export const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
   openSession: record({ session: UINT }),
   closeSession: record({ session: UINT }),
   evictSession: record({ session: UINT }),
-  tick: record({}),
+  tick: {
+    write: (out, { outageMs }) => outageMs !== undefined && out.f64(outageMs),
+    read: (input) => (input.remaining === 8 ? { outageMs: input.f64() } : {}),
+  },
   settings: record({ patch: NAMED_NUMBERS }),
 };
 export const NAMES: ReadonlyMap<number, keyof typeof Op> = new Map(

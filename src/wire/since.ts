@@ -205,3 +205,5 @@ export const followerQuorums = 8;
 export const recentCopies = 8;
 /** An uploaded write has the row counts that it had on its device, and is rejected if the cluster's differ. */
 export const seenCounts = 8;
+/** A new leader's first tick can report an outage, which shortens the TTLs of caches and counters. */
+export const outages = 8;

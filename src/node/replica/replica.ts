@@ -42,7 +42,7 @@ import { ReadGate } from '../reads/read-gate.ts';
 import { ReadPacing } from '../reads/read-pacing.ts';
 import { runSliced } from '../run-sliced.ts';
 import { Proposals } from '../writes/proposals.ts';
-import { IdleTime, newStamper } from '../writes/timestamps.ts';
+import { IdleTime, logEnd, newStamper, outageMs } from '../writes/timestamps.ts';
 import { VoterDates } from '../writes/voter-dates.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
@@ -651,8 +651,11 @@ export class Replica {
     const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
     const mayHavePredecessor = !isAlone && term > 1;
     if (isNewLeader && mayHavePredecessor) this.succeededAt = Infinity;
-    const stamper = newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, this.dates);
-    this.proposals.lead(stamper);
+    const end = logEnd(raft, stateMachine);
+    const idleMs = this.#idle.ms;
+    this.proposals.lead(newStamper(clock, end, isAlone, idleMs, this.dates));
+    if (isNewLeader && mayHavePredecessor)
+      this.proposals.reportOutage(raft, outageMs(clock, end, idleMs, this.dates), end.level);
     // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
     hooks.restoreLocks();
     this.applyWaiters.wait(raft.lastIndex, () => {

@@ -17,6 +17,7 @@ import {
 } from '../../state-machine/modules/cache/rules.ts';
 import { readEntries } from '../../state-machine/modules/cache/store/frozen.ts';
 import { Store } from '../../state-machine/modules/cache/store/store.ts';
+import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
 import { CommandReader } from '../../wire/command.ts';
@@ -31,6 +32,7 @@ import {
   TOUCH,
   VOLATILE_CODES,
 } from '../../wire/modules/cache.ts';
+import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
@@ -165,7 +167,8 @@ export class VolatileMachine {
     else if (code === DROP_DATABASE_CODE && database !== MAIN_ID) {
       this.store.clearAll();
       this.switches.delete(database);
-    }
+    } else if (code === Op.tick && body.remaining > 0)
+      runToCompletion(this.store.shortenTtls(body.f64()));
   }
 
   #run(

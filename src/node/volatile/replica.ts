@@ -4,7 +4,7 @@
  * epoch.
  */
 
-import type { TimerHandle } from '../../platform/contract.ts';
+import { measuredClock, type TimerHandle } from '../../platform/contract.ts';
 import type { Effects, Raft } from '../../raft/contract.ts';
 import type { InstalledSnapshot } from '../../raft/follower.ts';
 import { nextMembership } from '../../raft/membership.ts';
@@ -23,7 +23,7 @@ import { ApplyWaiters } from '../replica/apply-waiters.ts';
 import { CachedClock } from '../replica/cached-clock.ts';
 import { Pacer } from '../replica/pacer.ts';
 import { Proposals } from '../writes/proposals.ts';
-import { newStamper } from '../writes/timestamps.ts';
+import { logEnd, newStamper } from '../writes/timestamps.ts';
 import type { Links } from './links.ts';
 import { type Bounds, VolatileMachine, writeBounds } from './machine.ts';
 import { VolatileReads } from './reads.ts';
@@ -69,6 +69,9 @@ export class VolatileReplica implements TransferReplica {
   #traffic: VolatileTraffic | undefined;
   /** Wakes the leader when a cache entry expires before the next tick. */
   #alarm: TimerHandle | null = null;
+  readonly #measuredMs: () => number;
+  /** When the newest timestamp of this epoch arrived. A replica that has one has been running since. */
+  #stampedAt = Infinity;
   #scheduled = false;
   #stopped = false;
 
@@ -79,6 +82,7 @@ export class VolatileReplica implements TransferReplica {
     this.#links = links;
     this.#hooks = hooks;
     this.clock = new CachedClock(platform.clock);
+    this.#measuredMs = measuredClock(platform.clock);
     this.machine = new VolatileMachine(links.self);
     this.raft = this.#coreOf(NO_EPOCH);
     this.leases = new ReadLeases({
@@ -153,6 +157,7 @@ export class VolatileReplica implements TransferReplica {
     this.raft = this.#coreOf(epoch);
     this.machine = new VolatileMachine(this.#links.self);
     this.machine.store.version = epoch[1];
+    this.#stampedAt = Infinity;
     this.retention = new Retention();
     this.#pacer.drop();
     this.#waiters = new ApplyWaiters(BOOTSTRAP.index);
@@ -265,7 +270,11 @@ export class VolatileReplica implements TransferReplica {
   #execute(effects: Effects, committed: Entry[]): void {
     if (effects.softState) this.#roleChanged();
     for (const message of effects.messages) this.#pacer.send(this.leases.grants.stamp(message));
-    for (const { token } of effects.writes) this.raft.storageDone(token);
+    for (const { token, entries } of effects.writes) {
+      if (entries.some(({ kind }) => kind === EntryKind.commands))
+        this.#stampedAt = this.#measuredMs();
+      this.raft.storageDone(token);
+    }
     for (const entry of effects.committed) committed.push(entry);
     for (const grant of effects.reads) {
       this.leases.own.granted(grant);
@@ -283,12 +292,15 @@ export class VolatileReplica implements TransferReplica {
     this.reads.askAgain();
     this.traffic?.transfers.roleChanged();
     if (raft.role === 'leader') {
-      const last = {
+      const end = logEnd(raft, {
         applied: { index: this.applied, term: 0 },
         wall: 0,
         elapsed: this.machine.store.now,
-      };
-      this.proposals.lead(newStamper(this.#node.options.platform.clock, raft, last));
+        level: this.#node.replica.stateMachine.level,
+      });
+      this.proposals.lead(newStamper(this.#node.options.platform.clock, end));
+      const outageMs = Math.floor(this.#measuredMs() - this.#stampedAt);
+      this.proposals.reportOutage(raft, outageMs, end.level);
     }
     this.#hooks.changed();
   }
@@ -319,6 +331,7 @@ export class VolatileReplica implements TransferReplica {
     if (index <= this.applied) return;
     this.raft.compact(index);
     this.machine = machine;
+    this.#stampedAt = this.#measuredMs();
     this.retention = new Retention();
     this.snapshots++;
     this.proposals.skipped(index);

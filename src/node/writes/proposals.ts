@@ -17,7 +17,7 @@ import { equalBytes } from '../../util/equal-bytes.ts';
 import { amendError, asQuorliteError, type Outcome, QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import {
-  type BatchBuilder,
+  BatchBuilder,
   type CommandHeader,
   decodeCommand,
   MAINTENANCE_STEPS,
@@ -40,8 +40,10 @@ import {
   operationIsSlow,
   runsSql,
   STEP_CODE,
+  writeOperation,
 } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { WriteRequest } from '../contract.ts';
 import { cannotServe, mayHandBack, type Outage } from '../replica/outage.ts';
 import type { Batch } from './batches.ts';
@@ -82,6 +84,8 @@ const STEP_CAPACITY = 2;
 const TOKEN_CAPACITY = 7 / 8;
 /** Space for the headers of an entry and its command, besides the command's scope. */
 const HEADER_BYTES = 1024;
+/** An ordinary failover is shorter. It is not worth rewriting the cache entries, and sending their observers a snapshot. */
+const MIN_OUTAGE_MS = 3000;
 
 type Done = (outcome: CommandOutcome) => void;
 
@@ -710,6 +714,20 @@ export class Proposals {
     const command = encodeCommand(NO_SESSION, Uint8Array.of(Op.tick), undefined, { database });
     const write = this.#addEncoded(database, Op.tick, command, 0, done);
     this.route(write);
+  }
+
+  /**
+   * Shortens all TTLs by an outage that has just ended with this node's election. No write or read of its term precedes
+   * that. `level` is the feature level at the end of the log.
+   */
+  reportOutage(raft: Raft, outageMs: number, level: number): void {
+    if (outageMs < MIN_OUTAGE_MS || level < Since.outages) return;
+    const builder = new BatchBuilder();
+    builder.begin(0, 0, 0);
+    writeOperation(builder.writer, { op: 'tick', outageMs });
+    builder.end();
+    const { wall, elapsed } = this.#stamper!.next();
+    raft.proposeFirst(builder.finish(wall, elapsed, this.#options.seed()));
   }
 
   // Timeouts and shutdown.

@@ -4,7 +4,8 @@
  * `wall` is the date that SQL sees: the median of the voters' clocks. It decreases only in a correction. `elapsed` is the
  * replicated clock by which records expire. It advances by each leader's monotonic clock, so a wrong date expires nothing
  * early. A sole voter also counts its downtime, by the wall clock, because Durable Objects and web pages are mostly
- * not running. The rules are in `docs/reference/clocks.md`.
+ * not running. Several voters report an outage in a tick instead, which shortens only TTLs. The rules are in
+ * `docs/reference/clocks.md`.
  */
 
 import { type Clock, measuredClock } from '../../platform/contract.ts';
@@ -14,6 +15,7 @@ import { isPlausibleDate } from '../../util/plausible-date.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
+import { decodeLevelChange } from '../../wire/feature-level.ts';
 import { TOLERANCE_MS, type VoterDates } from './voter-dates.ts';
 
 /** A date that is ahead by less stands still until the clocks reach it. */
@@ -115,36 +117,58 @@ export class Stamper {
  */
 export function newStamper(
   clock: Clock,
-  raft: Pick<Raft, 'firstIndex' | 'lastIndex' | 'entries'>,
-  stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'> &
-    Partial<Pick<StateMachine, 'corrections'>>,
+  end: LogEnd,
   isAlone: boolean = false,
   idleMs: number = 0,
   voters?: VoterDates,
 ): Stamper {
+  const sleptMs = isAlone ? downtimeMs(end, Math.floor(clock.wallMs())) : 0;
+  return new Stamper(clock, end.last, sleptMs, Math.floor(idleMs), voters);
+}
+
+/** The time since the newest entry that the replicated clock has missed, as far as a majority of the voters agree. */
+export function outageMs(clock: Clock, end: LogEnd, idleMs: number, voters: VoterDates): number {
+  const reached = voters.reached(Math.floor(clock.wallMs()));
+  return reached === undefined ? 0 : downtimeMs(end, reached) - Math.floor(idleMs);
+}
+
+/** The state after the newest entry of a log, applied or not. */
+export interface LogEnd {
+  readonly last: Stamp;
+  /** `wall - elapsed` before the last correction. */
+  readonly formerOffset: number;
+  readonly level: number;
+}
+
+export function logEnd(
+  raft: Pick<Raft, 'firstIndex' | 'lastIndex' | 'entries'>,
+  stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed' | 'level'> &
+    Partial<Pick<StateMachine, 'corrections'>>,
+): LogEnd {
   const { applied, wall, elapsed } = stateMachine;
+  let { level } = stateMachine;
   const from = Math.max(raft.firstIndex, applied.index + 1);
   const entries =
     from > raft.lastIndex ? [] : raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
   let last = { wall, elapsed };
   let formerOffset = stateMachine.corrections?.last?.offset ?? -Infinity;
   for (const entry of entries) {
+    if (entry.kind === EntryKind.level)
+      level = Math.max(level, decodeLevelChange(entryPayload(entry)).level);
     if (entry.kind !== EntryKind.commands) continue;
     const stamp = stampOf(entry);
     if (stamp.wall < last.wall) formerOffset = last.wall - last.elapsed;
     last = stamp;
   }
-  const now = Math.floor(clock.wallMs());
-  const counts = isAlone && isPlausibleDate(last.wall) && isPlausibleDate(now);
-  const sleptMs = counts ? downtimeMs(last, now, formerOffset) : 0;
-  return new Stamper(clock, last, sleptMs, Math.floor(idleMs), voters);
+  return { last, formerOffset, level };
 }
 
 /**
  * The last correction may have followed a clock that was wrongly in the past. If the clock is back at the date from before
  * that correction, its return is not downtime.
  */
-function downtimeMs(last: Stamp, now: number, formerOffset: number): number {
+function downtimeMs({ last, formerOffset }: LogEnd, now: number): number {
+  if (!isPlausibleDate(last.wall) || !isPlausibleDate(now)) return 0;
   const former = formerOffset + last.elapsed;
   const hasReturned = former > last.wall && now >= former - CORRECTION_MS / 2;
   return Math.max(0, now - (hasReturned ? former : last.wall));

@@ -54,6 +54,11 @@ export class VoterDates {
     return candidates.sort((a, b) => Math.abs(a - expected) - Math.abs(b - expected))[0];
   }
 
+  /** The latest date that the clocks of a majority are known to have reached. */
+  reached(own: number): number | undefined {
+    return this.#sorted(own, this.#now()).at(-this.#quorum);
+  }
+
   /** Whether the clocks of a majority are known to be before `date`. */
   areBefore(date: number, own: number, now: number): boolean {
     return (this.#sorted(own, now)[this.#quorum - 1] ?? Infinity) < date;

@@ -177,8 +177,10 @@ export class Modules {
   }
 
   /** Undefined if the module has never been used. */
-  recordsIfAny<V>(module: RecordModule<V>): ModuleRecords<V> | undefined {
-    return this.#records.get(module.section) as ModuleRecords<V> | undefined;
+  recordsIfAny<V>(module: RecordModule<V>): ModuleRecords<V> | undefined;
+  recordsIfAny<S extends ModuleState>(module: StoreModule<S>): S | undefined;
+  recordsIfAny(module: AnyModule): ModuleState | undefined {
+    return this.#records.get(module.section);
   }
 
   /** Creates the module's state on first use. */

@@ -6,6 +6,7 @@ import { EngineChangeStep } from './engine-change/step.ts';
 import { ErasureStep } from './erasure/step.ts';
 import { GuardStep } from './guard/step.ts';
 import { MoveStep } from './move/step.ts';
+import { OutageStep } from './outage.ts';
 import { RebuildStep } from './rebuild/step.ts';
 import { RestoreStep } from './restore/step.ts';
 import { TimelineStep } from './timeline/step.ts';
@@ -21,4 +22,5 @@ export const STEPS: readonly StepClass[] = [
   RebuildStep,
   // It must follow every step that changes pages.
   TimelineStep,
+  OutageStep,
 ];

@@ -45,10 +45,7 @@ test('counters survive snapshots and restarts', () => {
   expect(cluster.counter(late, 'early')).toBe(1);
 });
 
-test.each([
-  ['a node on its own counts the time in which it did not run', 1, 0],
-  ['among several voters no calendar is trusted with that', 3, 1],
-])('%s', (_, size, left) => {
+test.each([1, 3])('%i voters count the time in which they did not run', (size) => {
   const cluster = founded(3, { size });
   cluster.write(1, add('minute', 60_000));
   cluster.write(1, add('hour', 3_600_000));
@@ -58,7 +55,7 @@ test.each([
     for (const { process } of cluster.members) process.restart();
     cluster.opened(1);
     // The very first read, before anything is written.
-    expect([cluster.counter(1, 'minute'), cluster.counter(1, 'hour')]).toEqual([left, 1]);
+    expect([cluster.counter(1, 'minute'), cluster.counter(1, 'hour')]).toEqual([0, 1]);
   }
 });
 

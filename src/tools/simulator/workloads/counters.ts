@@ -7,7 +7,7 @@ import { History } from '../checkers/history.ts';
 import { checkLinearizable, ILLEGAL, type Model } from '../checkers/linearizable.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { columnOf, eventually, neverExpiresEarly, slackMs } from './kit/attempt.ts';
+import { columnOf, eventually, keepsTtls, slackMs } from './kit/attempt.ts';
 import { demandEqual, demandGood, Ledger } from './kit/oracles.ts';
 
 /**
@@ -82,8 +82,7 @@ function create(context: WorkloadContext): WorkloadRun {
     if ((await actor.attempt('limiters', counter.add(1, { ttlMs }))).ending !== 'ok') return;
     await context.sleep(actor.random.below(ttlMs));
     const second = await actor.attempt('limiters', counter.add(1, { ttlMs }));
-    if (second.ending !== 'ok' || context.nowMs() >= safeUntil || !neverExpiresEarly(context))
-      return;
+    if (second.ending !== 'ok' || context.nowMs() >= safeUntil || !keepsTtls(context)) return;
     demand(second.value.value === 2, () => `a counter expired before its TTL of ${ttlMs} ms`);
   }
 

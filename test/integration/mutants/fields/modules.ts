@@ -34,16 +34,16 @@ export const MODULES: readonly Mutant[] = [
   {
     name: 'a new leader shortens leases by its calendar',
     file: 'src/node/writes/timestamps.ts',
-    find: 'isAlone && isPlausibleDate',
-    put: 'isPlausibleDate',
+    find: 'isAlone ? downtimeMs',
+    put: 'true ? downtimeMs',
     runs: nodes({ workloads: ['locks'], faults: ['clock-jump', 'transfer'] }),
   },
   {
-    name: "times to live follow the leader's calendar",
+    name: "leases follow the leader's calendar",
     file: 'src/node/writes/timestamps.ts',
     find: 'elapsed: this.#last.elapsed + passed,',
     put: 'elapsed: this.#last.elapsed + Math.max(passed, this.#last.wall && Math.floor(this.#clock.wallMs()) - this.#last.wall),',
-    runs: nodes({ workloads: ['cache'], faults: ['clock-jump'] }),
+    runs: nodes({ workloads: ['locks'], faults: ['clock-jump'] }),
   },
   {
     name: "the log's date is never corrected",

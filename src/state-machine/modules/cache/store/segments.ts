@@ -10,6 +10,8 @@ import { BODY, type NamedCache, SEGMENT_BYTES, Segment } from './segment.ts';
 /** Base number of segments compacted per sweep. Writes raise it. */
 const BASE_SWEEP = 16;
 
+type Replaced = (old: Segment, oldAt: number, segment: Segment, at: number) => void;
+
 /** Orders segments by stamp and by earliest expiry. */
 export class Segments {
   readonly index: KeyIndex = new KeyIndex();
@@ -112,7 +114,12 @@ export class Segments {
     }
   }
 
-  #rewrite(segment: Segment): void {
+  /** Replaces a segment with a copy whose entries expire `ms` earlier. `replaced` is called for each entry. */
+  shortenTtls(segment: Segment, ms: number, replaced: Replaced): void {
+    this.#rewrite(segment, ms, replaced);
+  }
+
+  #rewrite(segment: Segment, earlierMs: number = 0, replaced?: Replaced): void {
     this.#dropCleared(segment);
     const { older, newer, used } = segment;
     if (used === 0) {
@@ -126,7 +133,7 @@ export class Segments {
     const dense = this.#insert(first.id, joins ? first.used + used : used, first.older, newer);
     dense.appendedBefore = first.appendedBefore;
     if (joins) this.#move(older, dense);
-    this.#move(segment, dense);
+    this.#move(segment, dense, earlierMs, replaced);
   }
 
   #dropCleared(segment: Segment): void {
@@ -137,18 +144,19 @@ export class Segments {
     }
   }
 
-  #move(from: Segment, to: Segment): void {
+  #move(from: Segment, to: Segment, earlierMs: number = 0, replaced?: Replaced): void {
     for (let at = from.first; at < from.length; at = from.next(at)) {
       if (from.isMarked(at)) continue;
       const target = to.add(
         from.namedCache(at),
         from.stamp(at),
         from.version(at),
-        from.endsAt(at),
+        from.endsAt(at) - earlierMs,
         from.bodyBytes(at),
       );
       from.copyBody(at, to.bytes, target + BODY);
       this.register(to, target, this.index.remove(from, at));
+      replaced?.(from, at, to, target);
     }
     this.#retire(from);
   }

@@ -223,6 +223,19 @@ export class Store implements CacheStore {
     return this.#segments.firstToExpire()?.expiry?.at ?? Infinity;
   }
 
+  /** Makes the entries of all databases expire `ms` earlier. The store must only be read between the steps. */
+  *shortenTtls(ms: number): Steps<void> {
+    for (const segment of [...this.#segments.byId.values()]) {
+      if (segment.expiry === null) continue;
+      this.#segments.shortenTtls(segment, ms, (old, oldAt, copy, at) => {
+        // The checksum covers the expiry time.
+        this.#countEntry(copy, at, 1);
+        this.#countEntry(old, oldAt, -1);
+      });
+      yield;
+    }
+  }
+
   exceeds({ cacheEntries, cacheBytes }: Capacity): boolean {
     return this.entries > cacheEntries || this.bytes > cacheBytes;
   }

@@ -2,6 +2,9 @@
 import { type ErrorCode, QuorliteError } from '../../../../util/error.ts';
 import { Violation, type WorkloadContext } from '../../contract.ts';
 
+/** With more drift, the dates of the voters soon differ by seconds. */
+const QUARTZ_PPM = 200;
+
 /** The time that the healed cluster has to reach an expected state. */
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = 100;
@@ -81,6 +84,11 @@ export async function eventually<T>(
  */
 export function neverExpiresEarly({ conditions }: WorkloadContext): boolean {
   return !(conditions.clockJumps && conditions.soleVoter);
+}
+
+/** The same for the TTLs of caches and counters, which count an outage by the dates of a majority. */
+export function keepsTtls({ conditions }: WorkloadContext): boolean {
+  return !conditions.clockJumps && conditions.driftPpm <= QUARTZ_PPM;
 }
 
 /** The most that two clocks may disagree about a duration of `ms`, including rounding. */

@@ -16,7 +16,7 @@ import {
 } from '../../checkers/register.ts';
 import type { WorkloadContext } from '../../contract.ts';
 import type { Actor } from './actor.ts';
-import { eventually, neverExpiresEarly, slackMs } from './attempt.ts';
+import { eventually, keepsTtls, slackMs } from './attempt.ts';
 import { Ascending, demandEqual, demandGood } from './oracles.ts';
 
 /** Calls move to another pair of keys after this many, leaving entries that are not overwritten. */
@@ -150,7 +150,7 @@ export class CacheRegisters {
 
   #expectExpiry(key: number, value: number, ttlMs: number): void {
     const context = this.#context;
-    const minTtlMs = neverExpiresEarly(context) ? ttlMs - slackMs(context, ttlMs) : 0;
+    const minTtlMs = keepsTtls(context) ? ttlMs - slackMs(context, ttlMs) : 0;
     const input = { kind: 'swap', key, from: value, value: 0 } as const;
     this.#withTtl.add(value);
     this.#expiries.add({ atMs: context.nowMs() + minTtlMs, input });
