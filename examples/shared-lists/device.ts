@@ -35,7 +35,8 @@ export function startDevice() {
   return startNode<Sharing>({
     observe: backend.observe,
     offline: true,
-    shared: true,
+    // The page says when lists do not fit on the device, so it can show the others.
+    shared: 'partial',
     token,
     user,
     storage: opfs(`lists-${user}`),

@@ -145,7 +145,8 @@ export function checkOffline(
   user: unknown,
   { observe, wakeMs, token }: NodeConfig,
 ): void {
-  if (typeof shared !== 'boolean') throw configError('shared', 'must be true or false');
+  if (typeof shared !== 'boolean' && shared !== 'partial')
+    throw configError('shared', "must be true, false or 'partial'");
   if (shared && !(offline && token)) throw configError('shared', 'requires offline and token');
   if (user !== undefined && !(observe && user && typeof user === 'string'))
     throw configError('user', 'must be a non-empty string, and requires observe');

@@ -49,6 +49,7 @@ export class SharedDevice {
   /** Read at each start. */
   subject: string;
   urls = [urlOf(1)];
+  acceptsPartial = false;
   /** See `SyncLink`. */
   hasOtherUser = false;
   isConnected = true;
@@ -88,7 +89,11 @@ export class SharedDevice {
     this.replica = openVirtualObserver(runtime, given, (options) =>
       openSharedReplica({ ...options, link }),
     );
-    return openDeviceClients(runtime, openVirtualDevice(runtime, this.replica));
+    return openDeviceClients(
+      runtime,
+      openVirtualDevice(runtime, this.replica),
+      this.acceptsPartial,
+    );
   }
 
   #link(): SyncLink {

@@ -32,7 +32,7 @@ export interface ObserverParts extends AvailableEngines {
   readonly guard: EventGuard;
   readonly storage: ObserverStorage & { readonly folder?: FileFolder | undefined };
   readonly offline?: boolean | undefined;
-  readonly shared?: boolean | undefined;
+  readonly shared?: boolean | 'partial' | undefined;
   readonly user?: string | undefined;
   readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster' | 'secureNetwork'>;
 }

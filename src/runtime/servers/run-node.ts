@@ -142,7 +142,7 @@ interface Parts extends OperationsOptions, AvailableEngines {
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
   readonly offline: boolean | undefined;
-  readonly shared: boolean | undefined;
+  readonly shared: boolean | 'partial' | undefined;
   readonly user: string | undefined;
   readonly signIn: SignIn | undefined;
   readonly backups: (BackupSetup & { readonly open: OpenBackups }) | null;

@@ -46,9 +46,10 @@ export interface StartOptions extends NodeConfig {
   readonly offline?: boolean | undefined;
   /**
    * With `offline`: the device holds only the groups of the user in `token`, and writes with `act`. The database needs a
-   * definition from `share`. Default: `false`.
+   * definition from `share`. If the device omits groups because of its limits, queries that could lack their rows fail. With
+   * `'partial'`, they return the rows that the device has. Default: `false`.
    */
-  readonly shared?: boolean | undefined;
+  readonly shared?: boolean | 'partial' | undefined;
   /**
    * With `observe`: the id of the signed-in user, which is the `sub` of their JWTs. Stored rows are hidden until the user is
    * known, so set this to start offline if a `token` function needs a connection, or returns changing tokens that are not

@@ -89,6 +89,7 @@ export async function openTabClients(tab: Tab, config: BrowserNodeConfig): Promi
     {
       wallMs: () => Date.now(),
       soon: (callback) => setTimeout(callback, 0),
+      acceptsPartial: config.shared === 'partial',
       listenerFailed: (error) => globalThis.console.error(error),
       persistent: await ask('persisted'),
       // Some browsers ask the user, so there is one request. Another tab or the application may succeed later.
@@ -97,7 +98,7 @@ export async function openTabClients(tab: Tab, config: BrowserNodeConfig): Promi
   );
   const { lastError, shared } = node.sync.status();
   const isShared = shared !== undefined;
-  const isOtherKind = hasResponded && isShared !== (config.shared === true);
+  const isOtherKind = hasResponded && isShared !== Boolean(config.shared);
   if (lastError !== noOutbox && !isOtherKind) return node;
   await node.client.close();
   if (!isOtherKind) throw noOutbox;

@@ -14,7 +14,7 @@ import type { QueryOptions } from '../../../client/statements.ts';
 import { yieldingDriver } from '../../../client/yielding-driver.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { OfflineClient, OfflineNode } from './contract.ts';
-import { needsConnection, onlyActions, READ_PREFIX } from './protocol.ts';
+import { needsConnection, onlyActions, PARTIAL_PREFIX, READ_PREFIX } from './protocol.ts';
 import { SyncClient, type SyncClientOptions } from './sync-client.ts';
 
 const DEFAULTS = { integers: 'auto', timeoutMs: undefined } as const;
@@ -32,21 +32,25 @@ type Read = (sql: never, params?: never, options?: QueryOptions) => unknown;
 
 /**
  * Resolves when the first status has arrived, or could not be fetched. Closing either client closes both. `soon` calls back
- * in a later event-loop iteration.
+ * in a later event-loop iteration. `acceptsPartial` is the option `shared: 'partial'`, which each tab sets for itself.
  */
 export async function openOfflineClients(
   driver: Driver,
-  options: SyncClientOptions & { soon(callback: () => void): void },
+  options: SyncClientOptions & {
+    soon(callback: () => void): void;
+    readonly acceptsPartial?: boolean;
+  },
 ): Promise<OfflineNode> {
   const callLimits = createCallLimits(undefined);
   const syncClient = new SyncClient(driver, callLimits, options);
   const { sync } = syncClient;
   const ordinary = createClient(yieldingDriver(driver, options.soon), DEFAULTS);
+  const prefix = options.acceptsPartial ? READ_PREFIX + PARTIAL_PREFIX : READ_PREFIX;
   const localDriver: Driver = {
     ...driver,
     write: (operation, limits, done) => syncClient.write(operation, limits, done),
-    query: (query, limits, done) => driver.query(withPendingWrites(query), limits, done),
-    stream: (query, limits) => driver.stream(withPendingWrites(query), limits),
+    query: (query, limits, done) => driver.query(withPendingWrites(query, prefix), limits, done),
+    stream: (query, limits) => driver.stream(withPendingWrites(query, prefix), limits),
     close: async () => {},
   };
   const local = createClient(yieldingDriver(localDriver, options.soon), DEFAULTS);
@@ -119,8 +123,8 @@ export async function openOfflineClients(
   return { client: client as Client as OfflineClient, online: { ...ordinary, close }, sync };
 }
 
-function withPendingWrites(query: DriverQuery): DriverQuery {
-  return { ...query, sql: READ_PREFIX + query.sql, consistency: 'stale', minIndex: undefined };
+function withPendingWrites(query: DriverQuery, prefix: string): DriverQuery {
+  return { ...query, sql: prefix + query.sql, consistency: 'stale', minIndex: undefined };
 }
 
 /** A shared device cannot run an action of a group that it has omitted, so `client.act` calls it in the cluster. */

@@ -59,7 +59,10 @@ export interface SyncStatus {
 
 /** What a device with `shared: true` reports about its copy of the user's rows. */
 export interface SharedDataStatus {
-  /** The number of groups that the device lacks because of its limits. Private rows and everyone's rows count as one each. */
+  /**
+   * The number of groups that the device lacks because of its limits. Private rows and everyone's rows count as one each.
+   * Queries of their tables fail with `RESULT_TOO_LARGE`, unless the device has `shared: 'partial'`.
+   */
   readonly omitted: number;
   /** The keys of those groups. The list is incomplete if there are thousands. */
   readonly omittedGroups: readonly string[];

@@ -89,6 +89,8 @@ export interface DeviceSharing {
   /** The origins that the database had before it was moved. */
   readonly origins: readonly string[];
   readonly status: SharedDataStatus;
+  /** See `LocalReads.incomplete`. */
+  readonly incomplete: readonly string[];
   /** The user whose calls `sync` shows. Undefined while the login is unknown, and null until its first pull. */
   viewer(): string | null | undefined;
   /** Starts the replica, whose requests depend on the outbox. */
@@ -551,6 +553,7 @@ export class Device implements ObserverFollower {
     const now = clock.monotonicMs();
     this.#pausedUntil =
       writes.length > QUICK_REBASE_WRITES ? now + REBASE_PAUSE_FACTOR * (now - startedAt) : 0;
+    this.reads.incomplete = this.sharing?.incomplete ?? [];
     this.reads.changed();
   }
 

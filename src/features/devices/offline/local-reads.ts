@@ -17,7 +17,8 @@ import { Watchers } from '../../../node/watchers.ts';
 import { readWithNewestSchema, type SchemaCheck } from '../../../observer/schema-check.ts';
 import type { Platform } from '../../../platform/contract.ts';
 import type { Logger } from '../../../platform/logger.ts';
-import type { QuorliteError } from '../../../util/error.ts';
+import { foldCase } from '../../../sql/names.ts';
+import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { Overlay } from './overlay.ts';
 import { CHECK_SCHEMA } from './protocol.ts';
 
@@ -31,8 +32,15 @@ export interface LocalReadsOptions {
   readonly logger: Logger;
 }
 
+export interface LocalRead extends QueryRequest {
+  /** Whether it may read `LocalReads.incomplete` tables. */
+  readonly acceptsPartial?: boolean;
+}
+
 /** Results carry the replica's log index, never the overlay's version. */
 export class LocalReads {
+  /** The case-folded tables in which the overlay may lack rows of its user. Call `changed` after you set it. */
+  incomplete: readonly string[] = [];
   readonly #overlay: Overlay;
   readonly #watchers = new Watchers();
   readonly #checkSchema: SchemaCheck;
@@ -72,21 +80,62 @@ export class LocalReads {
     this.#listeners = new AppliedListeners(options, this.#watchers, stateMachine);
   }
 
-  query(request: QueryRequest, done: Callback<QueryResult>): () => void {
+  query(request: LocalRead, done: Callback<QueryResult>): () => void {
     if (request.call && request.sql === CHECK_SCHEMA) {
       return this.#checkSchema(request, (problem) =>
         done(null, { columns: PROBLEM, rows: [[problem]], index: 0, lagMs: null }),
       );
     }
     return readWithNewestSchema(this.#checkSchema, request, done, (finish) =>
-      this.#query(request, finish),
+      this.#whileComplete(request, finish, (end) => this.#query(request, end)),
     );
   }
 
-  stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
+  stream(request: LocalRead, done: Callback<QueryStream>): () => void {
     return readWithNewestSchema(this.#checkSchema, request, done, (finish) =>
-      this.#stream(request, finish),
+      this.#whileComplete(request, finish, (end) => this.#stream(request, end)),
     );
+  }
+
+  /** Fails a read as soon as one of its tables is incomplete. A live query may be waiting for a result that does not change. */
+  #whileComplete<T>(
+    request: LocalRead,
+    done: Callback<T>,
+    run: (done: Callback<T>) => () => void,
+  ): () => void {
+    if (request.acceptsPartial) return run(done);
+    let cancel: (() => void) | undefined;
+    let isRefused = false;
+    const leave = this.#watchers.until(
+      () => this.#refusal(request),
+      (error) => {
+        isRefused = true;
+        cancel?.();
+        done(error, null);
+      },
+    );
+    if (isRefused) return leave;
+    cancel = run((error, value) => {
+      leave();
+      if (!isRefused) done(error, value);
+    });
+    return () => {
+      leave();
+      cancel();
+    };
+  }
+
+  #refusal({ call, sql, params }: QueryRequest): QuorliteError | undefined {
+    if (this.incomplete.length === 0) return undefined;
+    // The first argument of a live query is its SQL.
+    const query = call && Array.isArray(params) ? String(params[0]) : sql;
+    try {
+      const read = this.#overlay.tablesRead(query);
+      const table = read.find((name) => this.incomplete.includes(foldCase(name)));
+      return table === undefined ? undefined : incompleteTable(table);
+    } catch (error) {
+      return explain(undefined, asQuorliteError(error));
+    }
   }
 
   #query(request: QueryRequest, done: Callback<QueryResult>): () => void {
@@ -138,4 +187,14 @@ export class LocalReads {
     this.#tracked.close(error);
     this.#gate.close(error);
   }
+}
+
+function incompleteTable(table: string): QuorliteError {
+  return new QuorliteError(
+    'RESULT_TOO_LARGE',
+    `the query could lack rows of ${table}: this user has more shared data than a device may hold, so the largest groups are omitted`,
+    {
+      hint: "raise limits.maxDeviceRows and limits.maxDeviceBytes on the servers, or delete rows or memberships; to read the other groups, start the device with shared: 'partial', and show sync.status().shared.omitted to the user",
+    },
+  );
 }

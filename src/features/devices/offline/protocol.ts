@@ -14,6 +14,8 @@ import type { HoldReason, SyncStatus } from './contract.ts';
 export const CALL_PREFIX = 'offline.';
 /** Precedes the SQL or operation name of a read that includes pending writes. */
 export const READ_PREFIX = 'offline.read ';
+/** Follows `READ_PREFIX` if the client accepts a result without the omitted groups. */
+export const PARTIAL_PREFIX = 'partial ';
 
 /** A read operation that waits for the cluster's schema. Its only value is the `problem` of `SchemaCheck`. */
 export const CHECK_SCHEMA = 'schema';

@@ -7,6 +7,7 @@ import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../..
 import { encode, type Layout } from '../../../wire/layout.ts';
 import { encodeOutcome } from '../../../wire/result.ts';
 import { Device, type DeviceOptions, RETAIN_MS } from './device.ts';
+import type { LocalRead } from './local-reads.ts';
 import type { SettledWrite, Write } from './outbox.ts';
 import {
   CALL_PREFIX,
@@ -17,6 +18,7 @@ import {
   isSameStatus,
   type ListedWrite,
   type NodeStatus,
+  PARTIAL_PREFIX,
   READ_PREFIX,
   type Reply,
   WATCH_MS,
@@ -91,9 +93,11 @@ export class OfflineService {
   #read(
     request: QueryRequest,
     done: Callback<never>,
-    run: (local: QueryRequest) => () => void,
+    run: (local: LocalRead) => () => void,
   ): () => void {
-    const sql = request.sql.slice(READ_PREFIX.length);
+    const rest = request.sql.slice(READ_PREFIX.length);
+    const acceptsPartial = rest.startsWith(PARTIAL_PREFIX);
+    const sql = acceptsPartial ? rest.slice(PARTIAL_PREFIX.length) : rest;
     let stop: (() => void) | undefined;
     const start = (error: QuorliteError | null): void => {
       if (error !== null) done(error, null);
@@ -101,6 +105,7 @@ export class OfflineService {
         stop = run({
           ...request,
           sql,
+          acceptsPartial,
           consistency: 'stale',
           minIndex: undefined,
           history: undefined,

@@ -12,7 +12,10 @@ import { openOfflineClients } from '../offline/client.ts';
 import type { OfflineNode } from '../offline/contract.ts';
 import { openOffline } from '../offline/service.ts';
 
-type Parts = Pick<OperationsOptions, 'resolved' | 'platform'> & { readonly logger: Logger };
+type Parts = Pick<OperationsOptions, 'resolved' | 'platform'> & {
+  readonly logger: Logger;
+  readonly shared?: boolean | 'partial' | undefined;
+};
 
 export interface ServerOffline {
   /** Adds the requests of offline clients to the service of embedded clients. */
@@ -32,7 +35,7 @@ export function convertStorage(folder: FileFolder): void {
 export function openServerOffline(
   observer: ObserverService,
   folder: FileFolder,
-  { resolved, platform, logger }: Parts,
+  { resolved, platform, logger, shared }: Parts,
 ): ServerOffline {
   const isDurable = resolved.storage !== 'memory';
   const offline = openOffline(observer, folder, { ...resolved, platform, logger, isDurable });
@@ -41,6 +44,7 @@ export function openServerOffline(
     openClients: (extended) =>
       openOfflineClients(createEmbeddedDriver(extended, platform), {
         persistent: isDurable,
+        acceptsPartial: shared === 'partial',
         wallMs: () => platform.clock.wallMs(),
         soon: (callback) => platform.timers.soon(callback),
         listenerFailed: (error) =>

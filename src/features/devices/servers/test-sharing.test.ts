@@ -62,6 +62,13 @@ test('rows fails instead of returning a part', async () => {
   await expect(ann.rows()).rejects.toMatchObject({ code: 'RESULT_TOO_LARGE' });
 });
 
+test('rows fails if a device would omit a group', async () => {
+  const { app, ann } = await withList();
+  await app.db.batch(`INSERT INTO lists SELECT 'g' || value, '' FROM generate_series(1, 2001);
+    INSERT INTO members SELECT id, 'ann', 'owner' FROM lists WHERE id GLOB 'g*'`);
+  await expect(ann.rows()).rejects.toMatchObject({ code: 'RESULT_TOO_LARGE' });
+});
+
 test('an unsafe definition is refused with its fix', async () => {
   const migrations = [{ id: 1, name: 'lists', sql: LISTS_SCHEMA }];
   await expect(testSharing(LISTS, { migrations, schema: 'DROP INDEX items_list' })).rejects.toThrow(

@@ -125,10 +125,11 @@ async function act(service: NodeService, action: ActionRequest): Promise<Execute
 }
 
 async function rowsOf(service: NodeService, subject: string): Promise<UserRows> {
-  const { tables } = await promised<UserPreview>((done) =>
+  const { tables, groups, unlisted } = await promised<UserPreview>((done) =>
     pullsOf(service.inside!).preview({ subject, limit: Infinity }, done),
   );
-  if (tables.some(({ rows, count }) => rows.length < count)) {
+  const hasOmitted = unlisted > 0 || groups.some(({ omitted }) => omitted);
+  if (hasOmitted || tables.some(({ rows, count }) => rows.length < count)) {
     throw new QuorliteError('RESULT_TOO_LARGE', 'this user has too much data for rows()', {
       hint: 'seed fewer or smaller rows',
     });

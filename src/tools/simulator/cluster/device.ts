@@ -40,9 +40,11 @@ export function openVirtualDevice(
 export function openDeviceClients(
   { platform }: VirtualRuntime,
   service: NodeService,
+  acceptsPartial: boolean = false,
 ): Promise<OfflineNode> {
   return openOfflineClients(createEmbeddedDriver(service, platform), {
     persistent: true,
+    acceptsPartial,
     wallMs: () => platform.clock.wallMs(),
     soon: (callback) => platform.timers.soon(callback),
     listenerFailed(error) {

@@ -366,6 +366,7 @@ test('a large load over a slow, lossy link appears as a whole, and reports omitt
     INSERT INTO members SELECT id, 'bob', 'owner' FROM lists WHERE id GLOB 'g*';
     ${fill(500, "'g7'", 'hex(zeroblob(20))')}`);
   const device = new SharedDevice(cluster, 'bob');
+  device.acceptsPartial = true;
   device.bytesPerMs = 2000;
   device.intercept = (_, bytes) => (device.sent.pull % 4 === 0 ? null : bytes);
   const { client, sync } = await device.start();

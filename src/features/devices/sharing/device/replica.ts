@@ -20,6 +20,7 @@ import {
 } from '../../../../observer/contract.ts';
 import { Download, isSlow } from '../../../../observer/download.ts';
 import { loginDigest, USER_HINT } from '../../../../observer/login.ts';
+import { foldCase } from '../../../../sql/names.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { type Deadline, hardLimitMs } from '../../../../util/deadline.ts';
 import { QuorliteError } from '../../../../util/error.ts';
@@ -29,7 +30,7 @@ import { resultBlob } from '../../../../wire/upload-results.ts';
 import type { DeviceReplica, DeviceSharing } from '../../offline/device.ts';
 import type { Outbox } from '../../offline/outbox.ts';
 import { MAX_PULL_EPOCHS, type PullSummary } from '../wire/pull.ts';
-import { ownerOfScope } from '../wire/pull-scopes.ts';
+import { isInScope, ownerOfScope } from '../wire/pull-scopes.ts';
 import { ActionRunner } from './action-runner.ts';
 import type { SyncLink } from './link.ts';
 import { LocalRows } from './local-rows.ts';
@@ -112,7 +113,7 @@ export class SharedReplica implements DeviceReplica {
   }
 
   #describeRows(): Omit<DeviceSharing, 'start' | 'viewer'> {
-    const { user, origins, omitted, unlisted, comparisonFailed } = this.#rows.committed;
+    const { user, origins, omitted, unlisted, comparisonFailed, schema } = this.#rows.committed;
     const status = {
       omitted: omitted.length + unlisted,
       omittedGroups: omitted
@@ -120,7 +121,14 @@ export class SharedReplica implements DeviceReplica {
         .map((scope) => String(ownerOfScope(scope))),
       comparisonFailed,
     };
-    return { user: user || null, origins, status };
+    const incomplete = (schema?.tables ?? [])
+      .filter(
+        (table) =>
+          (table.kind === 'group' && unlisted > 0) ||
+          omitted.some((scope) => isInScope(table, scope)),
+      )
+      .map(({ name }) => foldCase(name));
+    return { user: user || null, origins, status, incomplete };
   }
 
   #newPuller(): Puller {
