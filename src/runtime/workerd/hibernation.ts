@@ -3,6 +3,7 @@
  * keep the object from hibernating. Its owner starts a new node on the next use, and clients reconnect on their next call.
  */
 import type { ObjectNode } from './object-server.ts';
+import { awaitsRetry, webhookDueAt } from './pending-work.ts';
 
 /** The default idle time after which a node stops. */
 export const SLEEP_MS = 10_000;
@@ -10,9 +11,13 @@ export const SLEEP_MS = 10_000;
 const IDLE_CHECK_MS = { min: 1000, max: 3_600_000 } as const;
 /** A learner that cannot catch up hibernates after this long. */
 const CATCH_UP_LIMIT_MS = 300_000;
+/** A delivery that cannot finish, for example because storage is refused, delays hibernation for this long. */
+const DELIVERY_LIMIT_MS = 300_000;
 
 export interface SleepOptions {
   readonly sleepMs: number;
+  /** Whether the owner wakes the object for a retry. Otherwise the node stays awake for it. */
+  readonly hasAlarm: boolean;
   /** Called if the node is a voter in a multi-node cluster, or becomes one. Such a node never hibernates. */
   readonly staysAwake?: () => void;
   /** Runs after the idle node has stopped, and before another can start. */
@@ -97,7 +102,7 @@ export class Hibernation {
       this.#timer = null;
       if (!maySleep(node)) options.staysAwake?.();
       // After a failed shutdown, the next start either succeeds or reports the error.
-      else if (this.#isIdle(node, options.sleepMs)) void this.close(options.asleep);
+      else if (this.#isIdle(node, options)) void this.close(options.asleep);
       else this.#sleepLater(node, options);
     }, ms);
   }
@@ -106,10 +111,13 @@ export class Hibernation {
     return Math.max(node.lastUse, this.#releasedAt);
   }
 
-  #isIdle(node: ObjectNode, sleepMs: number): boolean {
+  #isIdle(node: ObjectNode, { sleepMs, hasAlarm }: SleepOptions): boolean {
     const now = Date.now();
     if (this.#holds > 0 || node.activeRequests > 0) return false;
     if (now - this.#lastUse(node) < sleepMs || node.service.backups?.isReplaying) return false;
+    const isDelivering =
+      webhookDueAt(node) <= now && now - this.#lastUse(node) - sleepMs < DELIVERY_LIMIT_MS;
+    if (hasAlarm ? isDelivering : awaitsRetry(node)) return false;
     const backup = node.service.backups?.status();
     if (!node.mayHibernate) return node.peers === 0 && !(backup?.copying && backup.problem === '');
     return node.caughtUp || now - this.#startedAt >= CATCH_UP_LIMIT_MS;

@@ -2,7 +2,8 @@
 
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine, loadPreviousModuleEngine } from '../../../wasm/load/worker.ts';
-import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
+import { Delivery, QUIET_MS, sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
+import { post } from '../../api/modules/webhooks/post.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { openPulls } from '../../features/devices/sharing/node/pulls.ts';
@@ -41,6 +42,8 @@ import { createWorkerdPlatform } from './platform.ts';
 
 /** The maximum lag of a member that counts as caught up. */
 const CAUGHT_UP_MS = 5000;
+/** The shortest interval at which an idle webhook reads the change feed. */
+const MIN_QUIET_MS = 500;
 /** A long write is refused after this many resets during its trial. One reset may have been a deployment. */
 const TRIAL_RESETS = 2;
 /** It is refused for this long. By then the data may have changed. */
@@ -53,6 +56,8 @@ export interface ObjectNodeOptions {
    * The binding for reaching the other objects. Without it, peers are dialed only over the network.
    */
   readonly namespace?: ObjectNamespace | undefined;
+  /** The idle time after which its owner stops the node. */
+  readonly sleepMs: number;
   /** Whether the node may set the object's alarm, which an application's own object may need for itself. */
   readonly ownsAlarm?: boolean | undefined;
   /** Set if the node may use the object's hibernating WebSockets. */
@@ -84,8 +89,13 @@ function openGuardedNode(options: ObjectNodeOptions, guard: ObjectGuard): Object
     logger,
     limits: transportLimits(resolved.limits, MESSAGE_BYTES),
   });
+  // A webhook must pass the changes of other tables before the node is idle, because it keeps the node awake until then.
+  const quietMs = Math.min(Math.max(Math.floor(options.sleepMs / 2), MIN_QUIET_MS), QUIET_MS);
   const { service: core, inside } = openInspectedNode({
-    sendWebhooks,
+    sendWebhooks: (node) =>
+      sendWebhooks(node, async (name, revision, database) =>
+        new Delivery(node, name, revision, post, database, quietMs).run(),
+      ),
     openBackups: (resolved.backup as ObjectBackup | null)?.open,
     ...nodeSettings(resolved),
     url: resolved.advertise,

@@ -40,13 +40,16 @@ import { withIssuedTokens } from './issued-tokens.ts';
 import { deploy, type Migrator, migratorOf, type WranglerMigrations } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
+import { webhookDueAt } from './pending-work.ts';
 import { trySetAlarm } from './platform.ts';
 import { startError } from './platform-errors.ts';
 import { withListedTokens } from './provider-tokens.ts';
 import { withStoredKeys } from './stored-keys.ts';
 
-/** Interval of the alarm that restarts an evicted voter, or a database whose backup may be incomplete. */
+/** Interval of the alarm that restarts an evicted voter, or a database whose backup or webhooks may be incomplete. */
 const WATCHDOG_MS = 30_000;
+/** An overdue webhook wakes the object after this long. */
+const MIN_SLEEP_MS = 1000;
 /** How long a deletion waits for the node to apply its log. */
 const REPLAY_MS = 30_000;
 /** Devices send only pings, to which the platform responds. So both events close the socket, and start no node. */
@@ -102,6 +105,8 @@ export class QuorliteNode {
   #migrating: Promise<void> | null = null;
   #deployment: Deployment | null = null;
   #hasAutomaticBackups = false;
+  /** This instance has set an alarm that has not fired yet. */
+  #isArmed = false;
 
   /** Called by the platform with the object's state and the Worker's variables and bindings. */
   constructor(ctx: ObjectContext, env: object) {
@@ -169,6 +174,7 @@ export class QuorliteNode {
     // Concurrent requests wait, and then start a node on the empty storage.
     await this.#hibernation.close(async () => {
       closeSockets(this.#sockets);
+      this.#isArmed = false;
       await storage.deleteAlarm();
       await storage.deleteAll!();
       await node.service.backups?.recordDeletion?.().catch(({ message }) => {
@@ -181,8 +187,9 @@ export class QuorliteNode {
     return new Response(null, { status: 204 });
   }
 
-  /** The platform's alarm handler. Restarts a node that was evicted or has a backup due. */
+  /** The platform's alarm handler. Restarts a node that was evicted or has a backup or a webhook due. */
   async alarm(): Promise<void> {
+    this.#isArmed = false;
     // A deletion may be in progress.
     while (this.#hibernation.closing !== null) await this.#hibernation.closing;
     if (this.#storedId() === null) return;
@@ -191,8 +198,7 @@ export class QuorliteNode {
     } finally {
       // Also after a failed start, because the platform retries an alarm only six times.
       const { node } = this.#hibernation;
-      if (node === null ? !this.#sharesAlarm : !maySleep(node) || this.#watchesBackups(node))
-        await this.#armWatchdog();
+      if (node === null ? !this.#sharesAlarm : this.#needsWatchdog(node)) await this.#armWatchdog();
     }
   }
 
@@ -251,13 +257,19 @@ export class QuorliteNode {
     const node = this.openNode(id);
     // The platform may stop the object without notice, so the alarm must precede the first write.
     if (this.#watchesBackups(node)) void this.#armWatchdog();
+    // It runs as an entry is applied, so the alarm is stored before the write's response leaves.
+    node.service.inside?.watchers.watch(() => {
+      if (this.#isArmed || this.#hibernation.node !== node) return;
+      if (this.#watchesWebhooks(node)) void this.#armWatchdog();
+    });
     const sharing = id === STANDALONE ? this.sharing : undefined;
     if ((migrator || sharing) && !node.mayHibernate) this.#migrate(node, migrator, sharing);
     node.service.whenFailed?.(() => closeSockets(this.#sockets));
     this.#hibernation.watch(node, {
       sleepMs: this.sleepMs,
+      hasAlarm: !this.#sharesAlarm,
       staysAwake: () => void this.#armWatchdog(),
-      asleep: () => this.#wakeForBackup(node),
+      asleep: () => this.#wakeForWork(node),
     });
     return node;
   }
@@ -295,6 +307,7 @@ export class QuorliteNode {
       resolved: id === STANDALONE ? this.#withOwnTokens(resolved) : resolved,
       storage: this.ctx.storage,
       namespace: this.env[BINDING] as ObjectNamespace | undefined,
+      sleepMs: this.sleepMs,
       ownsAlarm: true,
       sockets: this.#sockets,
     });
@@ -331,25 +344,52 @@ export class QuorliteNode {
     return this.#writesBackups(node) && !this.#sharesAlarm;
   }
 
+  #watchesWebhooks(node: ObjectNode): boolean {
+    return !this.#sharesAlarm && webhookDueAt(node) < Infinity;
+  }
+
+  #needsWatchdog(node: ObjectNode): boolean {
+    // Until it has replayed its log, a node does not know its webhooks.
+    const mayHaveWebhooks = node.waking !== null && !node.mayHibernate && !this.#sharesAlarm;
+    return (
+      mayHaveWebhooks ||
+      !maySleep(node) ||
+      this.#watchesBackups(node) ||
+      this.#watchesWebhooks(node)
+    );
+  }
+
   #armWatchdog(): Promise<void> {
+    this.#isArmed = true;
     return trySetAlarm(this.ctx.storage, Date.now() + WATCHDOG_MS);
   }
 
-  /**
-   * Replaces the watchdog of a hibernating database: with an alarm for the next backup if some writes
-   * are not backed up, and otherwise with none.
-   */
-  async #wakeForBackup(node: ObjectNode): Promise<void> {
+  /** Replaces the watchdog of a hibernating database: with an alarm for its next backup or webhook, and otherwise with none. */
+  async #wakeForWork(node: ObjectNode): Promise<void> {
+    const now = Date.now();
+    const retryAt = webhookDueAt(node);
+    const dueAt = Math.min(
+      Math.max(this.#backupDueAt(node), now + WATCHDOG_MS),
+      // Without a backoff, the delivery has been stuck.
+      retryAt === 0 ? now + WATCHDOG_MS : Math.max(retryAt, now + MIN_SLEEP_MS),
+    );
+    const hasWatchdog = this.#isArmed && !this.#sharesAlarm;
+    // The next node must not rely on an alarm that may be far away.
+    this.#isArmed = false;
+    if (dueAt < Infinity) await this.ctx.storage.setAlarm(dueAt);
+    else if (hasWatchdog || this.#watchesBackups(node)) await this.ctx.storage.deleteAlarm();
+  }
+
+  /** `Infinity` if all writes are backed up, or no backup is scheduled. */
+  #backupDueAt(node: ObjectNode): number {
     const { service } = node;
     const backup = service.backups?.status();
-    if (backup === undefined || !this.#writesBackups(node)) return;
+    if (backup === undefined || !this.#writesBackups(node)) return Infinity;
+    if (backup.index >= service.status().index) return Infinity;
     // The schedule is unknown until the newest backup has been found in the store.
     const isUnknown = backup.name === null && !this.#sharesAlarm;
-    const isDue = backup.continuous || backup.problem !== '' || isUnknown;
-    const dueAt = isDue ? 0 : Date.parse(backup.nextCopyAt ?? '');
-    if (backup.index < service.status().index && dueAt >= 0) {
-      await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
-    } else if (!this.#sharesAlarm) await this.ctx.storage.deleteAlarm();
+    if (backup.continuous || backup.problem !== '' || isUnknown) return 0;
+    return backup.nextCopyAt ? Date.parse(backup.nextCopyAt) : Infinity;
   }
 
   /** The node id is stored because an alarm has no request path. Reading it leaves an empty object empty. */

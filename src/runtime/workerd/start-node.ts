@@ -125,9 +125,9 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   function running(): ObjectNode {
     if (isClosed) throw new QuorliteError('SHUTTING_DOWN', 'the node was shut down');
     if (hibernation.node !== null) return hibernation.node;
-    const node = openObjectNode({ resolved, storage, namespace: object.binding });
+    const node = openObjectNode({ resolved, storage, namespace: object.binding, sleepMs });
     for (const listen of listeners) listen(node);
-    hibernation.watch(node, { sleepMs });
+    hibernation.watch(node, { sleepMs, hasAlarm: false });
     return node;
   }
 

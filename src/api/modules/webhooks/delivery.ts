@@ -6,6 +6,7 @@
 
 import { type ChangePage, decodePage } from '../../../client/modules/changes/decode.ts';
 import { POLL_MARGIN_MS } from '../../../client/modules/retry-wait.ts';
+import type { MemberState } from '../../../node/contract.ts';
 import { ChangedDatabases, databaseWatchers } from '../../../node/database-watchers.ts';
 import { machineOf, reportedName } from '../../../node/in-database.ts';
 import type { Node } from '../../../node/node.ts';
@@ -13,6 +14,7 @@ import { ModuleReads } from '../../../node/reads/module-reads.ts';
 import { formatId } from '../../../node/reports/format-id.ts';
 import { writeOf } from '../../../node/writes/encode-command.ts';
 import { randomId } from '../../../platform/contract.ts';
+import type { StateMachine } from '../../../state-machine/contract.ts';
 import { HEAD } from '../../../state-machine/modules/changes/segments.ts';
 import { changes } from '../../../state-machine/modules/changes/state.ts';
 import {
@@ -46,7 +48,7 @@ const MAX_RETRY_AFTER_MS = 3_600_000;
 /** How long bodies stay smaller after a 413. The receiver's limit may have been raised by then. */
 const SHRUNK_MS = 600_000;
 /** After this time, a webhook with idle tables advances past the changes of other tables. */
-const QUIET_MS = 20_000;
+export const QUIET_MS: number = 20_000;
 
 /** A result page, and a description of the gap before it, if any. */
 type Batch = ChangePage & { readonly gap?: string };
@@ -99,6 +101,28 @@ export function sendWebhooks(
   }
 }
 
+/**
+ * The date of the next attempt of a webhook of `main` that has not reached the end of the change feed: 0 if it is not in a
+ * backoff, and `Infinity` if there is none.
+ */
+export function nextDeliveryAt({ replica }: MemberState): number {
+  const { main } = replica.stateMachine;
+  const records = main.modules?.recordsIfAny(webhooks);
+  if (records === undefined || !main.settings()['changeMs']) return Infinity;
+  const dates = records
+    .list('', '', MAX_WEBHOOKS, 0)
+    .filter(([, webhook]) => webhook.error !== GONE)
+    .filter(([, webhook]) => webhook.error !== null || isBehind(main, webhook))
+    .map(([, { retryAt = 0 }]) => retryAt);
+  return Math.min(...dates);
+}
+
+/** Whether there are changes after a webhook's position, of any table. */
+function isBehind({ modules }: Pick<StateMachine, 'modules'>, { after }: Webhook): boolean {
+  const head = modules?.recordsIfAny(changes)?.committed(HEAD, 0);
+  return after.includes('.') || (head?.index ?? 0) > Number(after);
+}
+
 /** Identifies a webhook in messages and log lines. */
 function namesOf(
   node: Node,
@@ -121,6 +145,7 @@ export class Delivery {
   readonly #names: ReturnType<typeof namesOf>;
   readonly #revision: number;
   readonly #send: Post;
+  readonly #quietMs: number;
   readonly #reads: ModuleReads;
   readonly #stop = new AbortController();
   /** The number of events in the failed request, so that its retry has the same message id. */
@@ -135,7 +160,9 @@ export class Delivery {
     revision: number,
     send: Post = post,
     database: DatabaseId = MAIN_ID,
+    quietMs: number = QUIET_MS,
   ) {
+    this.#quietMs = quietMs;
     this.#database = database;
     this.#names = namesOf(node, database, name);
     this.#node = node;
@@ -197,7 +224,7 @@ export class Delivery {
   async #step(webhook: Webhook): Promise<void> {
     // An idle webhook that was stored before feature level 4 reports immediately, so that its next message names the cluster.
     const isOutdated = !webhook.namesCluster;
-    const batch = await this.#next(webhook, isOutdated ? 0 : QUIET_MS);
+    const batch = await this.#next(webhook, isOutdated ? 0 : this.#quietMs);
     // A new leader may have applied more meanwhile.
     if (this.#webhook?.turn !== webhook.turn) return;
     if (batch.events.length === 0 && batch.gap === undefined) {
@@ -269,10 +296,8 @@ export class Delivery {
   /**
    * Whether there are changes to advance past. Otherwise reporting would write to an idle cluster.
    */
-  #hasPassedOthers({ after }: Webhook): boolean {
-    const { modules } = machineOf(this.#node.replica.stateMachine, this.#database);
-    const records = modules!.recordsIfAny(changes)!;
-    return after.includes('.') || records.committed(HEAD, 0)!.index > Number(after);
+  #hasPassedOthers(webhook: Webhook): boolean {
+    return isBehind(machineOf(this.#node.replica.stateMachine, this.#database), webhook);
   }
 
   async #next({ after, tables }: Webhook, waitMs: number): Promise<Batch> {
