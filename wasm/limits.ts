@@ -34,6 +34,9 @@ export const CHARGE_BYTES = 4096;
  */
 export const STEP_MARGIN = 1000;
 
+/** The same for one statement, which runs far fewer of those cached statements than a command may. */
+export const STATEMENT_STEP_MARGIN = 200;
+
 /** The margin grows with the work: this share of the soft limit when that is more than `STEP_MARGIN`. */
 export const STEP_MARGIN_SHARE = 0.25;
 

@@ -128,12 +128,13 @@ function committedWrite(node: Node, entry: Entry, startedAt: number): Running {
   try {
     const input = new ByteReader(entryPayload(entry));
     readBatchHeader(input);
-    const { token, sql, database } = describeWrite(node, readCommand(input));
+    const { token, sql, migration, database } = describeWrite(node, readCommand(input));
     return {
       ...write,
       ...databaseField(node.replica.stateMachine, database),
       token: token || null,
       sql,
+      ...(migration && { migration }),
     };
   } catch {
     // Replicas reject a command that they cannot decode.

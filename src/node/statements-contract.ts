@@ -26,8 +26,12 @@ export interface RunningStatement {
   readonly token: string | null;
   /** Milliseconds since it started on this node. */
   readonly ageMs: number;
-  /** The start of its SQL, with `?` for every value. For a transaction, its newest statement. */
+  /** The start of its SQL, with `?` for every value. For a transaction or a migration, its newest statement. */
   readonly sql: string;
+  /** For a migration: its name. The leader also reports which of its statements is running, counted from 1. */
+  readonly migration?:
+    | { readonly name: string; readonly statement?: number; readonly statements?: number }
+    | undefined;
   /** Present if it holds the write lock: the number of writes and transactions that wait for it. */
   readonly waitingWriters?: number | undefined;
   /** For a long write: the steps that it has used, and the budget at which it fails with `SQL_TIMEOUT`. */

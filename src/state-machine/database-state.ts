@@ -106,6 +106,8 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
   readonly #pageCommits: PageCommits;
   /** The latest trial, until an entry with SQL is applied. */
   #trial: Trial | null = null;
+  /** The last entry that would have discarded a trial, or that of the checkpoint. */
+  #changedAt: LogIndex = 0;
 
   constructor(host: DatabaseHost, record: DatabaseRecord, store: Volume, sections: StateModule[]) {
     this.#host = host;
@@ -190,14 +192,18 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
 
   #runSql(entry: AdmittedEntry, index: LogIndex): Sliced<boolean> {
     this.sqlEntries++;
-    const trial = this.#trial;
-    this.#trial = null;
-    const { sql } = this;
-    const trialResult = trial?.take(entry);
-    const running = sql.apply(entry, index, 'auto', trialResult);
+    const trial = this.#trial?.isOf(entry) ? this.#trial : null;
+    if (trial === null) this.discardTrial();
+    const running = trial ? this.#adopt(trial, entry, index) : this.sql.apply(entry, index);
     if (entry.count !== 1) return running;
     const exemption = this.#exemptionAt(entry.input.bytes, entry.starts[0]!);
     return exemption === undefined ? running : this.#runExempt(running, entry, exemption);
+  }
+
+  *#adopt(trial: Trial, entry: AdmittedEntry, index: LogIndex): Sliced<boolean> {
+    const prepared = yield* trial.take(this.#host.slicer);
+    this.discardTrial();
+    return yield* this.sql.apply(entry, index, 'auto', prepared);
   }
 
   /** Runs an entry without SQL while the database is closed. Opening it could evict another one. */
@@ -271,6 +277,11 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
 
   /** `index` is the next log index. */
   startTrial(trial: Trial, index: LogIndex): void {
+    // Its result could differ from that of the leader's trial.
+    if (trial.after < this.#changedAt) {
+      trial.discard();
+      return;
+    }
     this.sql.reopen();
     this.#trial = trial;
     const isExempt = this.#exemptionAt(trial.body, 0) !== undefined;
@@ -280,7 +291,16 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
   }
 
   discardTrial(): void {
-    this.#trial?.discard();
+    const trial = this.#trial;
+    this.#trial = null;
+    const { index, slicer } = this.#host;
+    if (slicer.busy) this.#changedAt = index + 1;
+    trial?.discard();
+  }
+
+  /** For a state that was loaded, and is that of the entry at `index`. */
+  resumeAt(index: LogIndex): void {
+    this.#changedAt = index;
   }
 
   // Settings and engine.

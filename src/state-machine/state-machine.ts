@@ -139,6 +139,7 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
     this.cluster.elapsed = elapsed;
     this.appliedAt = elapsed;
     this.checkpoints.restored(index);
+    for (const state of this.catalog.all()) state.resumeAt(index);
   }
 
   // Applying an entry.
@@ -355,8 +356,9 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
   close(): void {
     const states = this.catalog.all();
     this.trialThreads?.close();
-    for (const state of states) state.discardTrial();
+    // First, or a long command that waits for its trial would continue without it.
     this.slicer.stop();
+    for (const state of states) state.discardTrial();
     this.options.thread?.close();
     for (const state of states) state.close();
     this.store.close();

@@ -46,6 +46,8 @@ export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
 /** Flag: the entry contains a command marked `slow`. */
 export const ENTRY_SLOW = 1;
+/** Flag: the leader can try long writes in a thread, so their first attempt should be short. */
+export const ENTRY_DEFERS_EARLY = 2;
 
 /** One entry of the log. `bytes` is the whole record and never changes once stamped. */
 export interface Entry {
@@ -59,8 +61,12 @@ export function entryPayload(entry: Entry): Uint8Array {
   return entry.bytes.subarray(ENTRY_HEADER_BYTES);
 }
 
+export function flagsOfRecord(record: Uint8Array): number {
+  return record[25]!;
+}
+
 export function entryIsSlow(entry: Entry): boolean {
-  return (entry.bytes[25]! & ENTRY_SLOW) !== 0;
+  return (flagsOfRecord(entry.bytes) & ENTRY_SLOW) !== 0;
 }
 
 /**

@@ -30,11 +30,10 @@ import {
 } from './command.ts';
 import {
   ENTRY_HEADER_BYTES,
-  ENTRY_SLOW,
   type Entry,
   EntryKind,
-  entryIsSlow,
   entryPayload,
+  flagsOfRecord,
   type LogIndex,
   makeEntry,
   stampEntry,
@@ -55,8 +54,7 @@ export function executedEntry(entry: Entry, isSkipped: IsSkipped): Entry {
   if (payload < BATCH_HEADER_BYTES) return makeEntry(term, index, EntryKind.empty);
   const stripper = new Stripper(bytes);
   if (!stripper.strip(isSkipped)) return makeEntry(term, index, EntryKind.empty);
-  const flags = entryIsSlow(entry) ? ENTRY_SLOW : 0;
-  return stampEntry(stripper.out.take(), term, index, EntryKind.commands, flags);
+  return stampEntry(stripper.out.take(), term, index, EntryKind.commands, flagsOfRecord(bytes));
 }
 
 /** The entries after `after`, through `index`. The clocks are 0 if the next entry brings its own. */

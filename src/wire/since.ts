@@ -207,3 +207,7 @@ export const recentCopies = 8;
 export const seenCounts = 8;
 /** A new leader's first tick can report an outage, which shortens the TTLs of caches and counters. */
 export const outages = 8;
+/** In an entry with `ENTRY_DEFERS_EARLY`, a long statement, or a schema change in a large database, defers its command. */
+export const earlyDeferral = 8;
+/** The leader sends its trials to the followers, which run them at the same time. */
+export const followerTrials = 8;

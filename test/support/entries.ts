@@ -38,6 +38,7 @@ export interface TestStamp {
   readonly elapsed?: number | undefined;
   /** Derived from the index by default. */
   readonly seed?: Uint8Array | undefined;
+  readonly flags?: number | undefined;
 }
 
 /** 2026-01-02T03:04:05.678Z: the default wall clock time of test entries. */
@@ -71,9 +72,9 @@ export function entryOf(stamp: TestStamp, commands: readonly (TestCommand | Oper
     slow ||= operationIsSlow(builder.writer.bytes, at);
     builder.end();
   }
-  const { index, term = 1, wall = TEST_WALL + index, elapsed = index } = stamp;
+  const { index, term = 1, wall = TEST_WALL + index, elapsed = index, flags = 0 } = stamp;
   const record = builder.finish(wall, elapsed, stamp.seed ?? testSeed(index));
-  return stampEntry(record, term, index, EntryKind.commands, slow ? ENTRY_SLOW : 0);
+  return stampEntry(record, term, index, EntryKind.commands, flags | (slow ? ENTRY_SLOW : 0));
 }
 
 /** An entry that raises the feature level, to the newest one unless given. */

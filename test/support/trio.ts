@@ -192,6 +192,8 @@ export function overriding(writer: Writer, overrides: Partial<Writer>): Writer {
 }
 
 export class Trio {
+  /** The flags of the next entries. */
+  flags = 0;
   /** Factories, because an engine's behaviour depends on when it is opened. */
   readonly #engines: readonly (() => Engine)[];
   readonly #machines: StateMachine[];
@@ -242,7 +244,7 @@ export class Trio {
     const index = this.#log.length + 1;
     this.#wall += 1000;
     const stamp = { index, wall: this.#wall, elapsed: this.live.elapsed + elapsedMs };
-    return this.#applyAll(entryOf(stamp, commands));
+    return this.#applyAll(entryOf({ ...stamp, flags: this.flags }, commands));
   }
 
   #applyAll(entry: Entry): CommandOutcome[] {

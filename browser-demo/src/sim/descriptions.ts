@@ -38,6 +38,8 @@ export function describeFrame(bytes: Uint8Array): MessageDescription | null {
       return other('client', `${count(frame.outcomes.length, 'response')} to forwarded writes`);
     case 'call':
       return other('client', `call to the leader: ${frame.call.op}`);
+    case 'trial':
+      return other('client', 'trial of a long write');
     case 'request':
       return other('client', `request: ${frame.request.op}`);
     case 'reply':

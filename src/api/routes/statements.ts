@@ -36,6 +36,16 @@ const statementSchema = responseSchema(
       'integer',
       'Number of writers that wait, if the statement holds the write lock',
     ),
+    migration: {
+      type: 'object',
+      description: 'Name of a migration, and the position of its running statement',
+      required: ['name'],
+      properties: {
+        name: { type: 'string' },
+        statement: { type: 'integer' },
+        statements: { type: 'integer' },
+      },
+    },
     progress: {
       type: 'object',
       description: 'Steps that a long write has used, and its budget',

@@ -3,10 +3,12 @@
  * (bootstrap, join, admin) and snapshot chunks. Each frame is one kind byte followed by its body.
  */
 
+import type { TrialRequest } from '../../state-machine/database/trial.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { Deadline } from '../../util/deadline.ts';
 import type { Outcome, QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { LevelRange } from '../../wire/feature-level.ts';
 import { isObject } from '../../wire/json/shape.ts';
@@ -32,6 +34,7 @@ const Kind = {
   snapshotAck: 8,
   // 9 is `VOLATILE_FRAME` in `volatile/links.ts`.
   call: 10,
+  trial: 11,
 } as const;
 
 /** What a leader's writes are waiting for. */
@@ -82,6 +85,13 @@ export type LeaderCall =
   /** The callers of these forwarded writes have stopped waiting. */
   | { readonly op: 'abandon'; readonly writes: readonly WriteName[] };
 
+/** A leader's trial of a long write, which started after the entry at `after`. `request` is null if it was abandoned. */
+export interface SharedTrial {
+  readonly database: DatabaseId;
+  readonly after: LogIndex;
+  readonly request: Omit<TrialRequest, 'after' | 'progress'> | null;
+}
+
 export interface PeerError {
   readonly code: string;
   readonly message: string;
@@ -116,6 +126,7 @@ export type NodeFrame =
       readonly date?: number | undefined;
     }
   | { readonly kind: 'call'; readonly id: number; readonly call: LeaderCall }
+  | { readonly kind: 'trial'; readonly trial: SharedTrial }
   | { readonly kind: 'writes'; readonly writes: { id: number; command: Uint8Array }[] }
   | { readonly kind: 'outcomes'; readonly outcomes: { id: number; outcome: CommandOutcome }[] }
   | { readonly kind: 'request'; readonly id: number; readonly request: PeerRequest }
@@ -293,6 +304,28 @@ export function callFrame(id: number, call: LeaderCall): Uint8Array {
   return out.view();
 }
 
+export function trialFrame({ database, after, request }: SharedTrial): Uint8Array {
+  const out = new ByteWriter();
+  out.u8(Kind.trial);
+  out.uint(database);
+  out.uint(after);
+  if (request === null) return out.view();
+  const { body, seed, ...fields } = request;
+  out.text(JSON.stringify(fields));
+  out.blob(seed);
+  out.blob(body);
+  return out.view();
+}
+
+/** The bytes are copied, because they outlive the frame. */
+function readTrial(input: ByteReader): SharedTrial {
+  const position = { database: input.uint(), after: input.uint() };
+  if (input.remaining === 0) return { ...position, request: null };
+  const fields = readObject<NonNullable<SharedTrial['request']>>(input);
+  const seed = Uint8Array.from(input.blob());
+  return { ...position, request: { ...fields, seed, body: Uint8Array.from(input.blob()) } };
+}
+
 function readObject<T>(input: ByteReader): T {
   const value = readJsonText<T>(input);
   if (!isObject(value)) throw malformed('JSON object');
@@ -408,6 +441,8 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
       };
     case Kind.call:
       return { kind: 'call', id: input.uint(), call: readCall(input) };
+    case Kind.trial:
+      return { kind: 'trial', trial: readTrial(input) };
     case Kind.request:
       return { kind: 'request', id: input.uint(), request: readObject(input) };
     case Kind.reply:

@@ -38,10 +38,12 @@ export function peerTraffic(node: Node): NodePart {
     peerDown(peer, reason, clean) {
       node.peering?.sender.lost(peer.hello.replica);
       node.peering?.traffic.lost(peer.hello.replica);
+      node.peering?.trials.discard(peer.hello.replica);
       node.volatile?.group.lost(peer, reason, clean);
     },
     roleChanged({ role }) {
       node.peering?.preloads.discard();
+      node.peering?.trials.discard();
       if (role !== 'leader') node.peering?.sender.stop();
     },
     stop() {

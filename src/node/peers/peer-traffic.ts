@@ -153,6 +153,9 @@ export class PeerTraffic {
       case 'call':
         this.#call(peer, lane, frame.id, frame.call);
         return;
+      case 'trial':
+        this.#snapshots.trials.follow(from, frame.trial);
+        return;
       case 'request':
         this.#request(peer, frame.id, frame.request);
         return;

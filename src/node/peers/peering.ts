@@ -9,6 +9,7 @@ import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { type TrafficOptions, VolatileTraffic } from '../volatile/traffic.ts';
 import type { WriteName } from '../writes/pending-write.ts';
 import { EntryPreloads } from './entry-preloads.ts';
+import { FollowerTrials } from './follower-trials.ts';
 import { tokenDigestOf } from './forwarded-reads.ts';
 import { LeaderRelay } from './leader-relay.ts';
 import { PeerTraffic } from './peer-traffic.ts';
@@ -24,6 +25,7 @@ export class Peering {
   readonly traffic: PeerTraffic;
   readonly relay: LeaderRelay;
   readonly preloads: EntryPreloads;
+  readonly trials: FollowerTrials;
   readonly transfers: TransferWatch;
   readonly priority: LeaderPriority;
   readonly #node: Node;
@@ -36,6 +38,7 @@ export class Peering {
     this.traffic = new PeerTraffic(node, this, this.transfers);
     this.relay = new LeaderRelay(node, this.traffic.leaderReads);
     this.preloads = new EntryPreloads(node, () => node.replica.wake());
+    this.trials = new FollowerTrials(node);
     this.priority = new LeaderPriority(node, this.transfers);
   }
 

@@ -51,6 +51,8 @@ export interface ReadDeps {
   readonly firstIndex?: number | undefined;
   /** Whether a long entry is being applied or received, so that reads of newer data would wait for it. */
   isStalled?(): boolean;
+  /** Whether this node is applying a long command, which the leader has run already. */
+  isApplyingLong?(): boolean;
   /** Whether the timeouts of reads restart while their database is blocked. */
   waitsForIndexCheck?(): boolean;
   /** Whether this node is receiving a snapshot, or is far behind. */

@@ -361,7 +361,7 @@ export class ReadGate {
     if (isLeased) this.#whenApplied(waiting, leasedIndex);
     else if (isLinearizable || !isFresh) this.#joinNextRound(waiting);
     else this.#whenApplied(waiting, minIndex);
-    const isBehind = this.#isStalled || deps.isCatchingUp?.();
+    const isBehind = this.#isStalled || deps.isApplyingLong?.() || deps.isCatchingUp?.();
     if (isBehind && waiting.pass) this.#tryElsewhere(waiting, since);
     return () => this.#remove(waiting);
   }
@@ -394,6 +394,12 @@ export class ReadGate {
   /** An observer's cluster was replaced by one with other indexes. */
   forgetSeen(): void {
     this.#seen = 0;
+  }
+
+  /** Called when this node starts to apply a long write, so that reads need not wait for the next tick. */
+  tryAllElsewhere(): void {
+    const now = this.#deps.now();
+    for (const waiting of [...this.#waiting]) if (waiting.pass) this.#tryElsewhere(waiting, now);
   }
 
   /** The read also keeps its place here, so a failure of the other node only delays it until the next tick. */

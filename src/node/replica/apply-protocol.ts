@@ -4,7 +4,7 @@
  */
 import type { EngineParts } from '../../../wasm/engine.ts';
 import type { PageRequest, PageSnapshot } from '../../../wasm/reader-thread/protocol.ts';
-import type { EntryResult, EntryWork } from '../../state-machine/database/offload.ts';
+import type { EntryResult, EntryWork, Progress } from '../../state-machine/database/offload.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 
 /** First one `load-applier`, then one `apply` at a time. */
@@ -32,8 +32,7 @@ export type FromApplier =
   | { readonly op: 'truncated'; readonly pages: number }
   /** Discards the pages written since the entry began. */
   | { readonly op: 'aborted' }
-  /** An estimate of the steps that a long command has taken. */
-  | { readonly op: 'progress'; readonly steps: number }
+  | { readonly op: 'progress'; readonly progress: Progress }
   | { readonly op: 'applied'; readonly result: EntryResult | ThreadResult }
   /** The thread could not apply the entry. */
   | { readonly op: 'failed'; readonly reason: string; readonly isDisk: boolean };

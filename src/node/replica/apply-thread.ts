@@ -11,7 +11,12 @@ import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
 import { isFileFailure } from '../../platform/files.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ReaderThread, ReaderThreads } from '../../platform/reader-threads.ts';
-import type { EntryResult, EntryThread, EntryWork } from '../../state-machine/database/offload.ts';
+import type {
+  EntryResult,
+  EntryThread,
+  EntryWork,
+  Progress,
+} from '../../state-machine/database/offload.ts';
 import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 import { PageSlot, staleSince, storePages } from '../reads/page-slot.ts';
 import type { FromApplier, ToApplier } from './apply-protocol.ts';
@@ -45,7 +50,7 @@ interface Task {
   readonly store: PageStore;
   /** The type of result matches the type of work. Null means that the thread failed. */
   done(result: EntryResult | ThreadResult | null, reason?: string, isDisk?: boolean): void;
-  readonly progress?: ((steps: number) => void) | undefined;
+  readonly progress?: ((progress: Progress) => void) | undefined;
 }
 
 interface Running {
@@ -206,7 +211,7 @@ class ApplyThread implements EntryThread {
         store.abort();
         return;
       case 'progress':
-        task.progress?.(message.steps);
+        task.progress?.(message.progress);
         return;
       case 'applied':
         // The caller commits the written pages, which advances the epoch. It may discard those of a trial.

@@ -172,6 +172,7 @@ export class Replica {
       whenApplied: (index, run) => void this.applyWaiters.wait(index, run),
       long: {
         isRunning: () => this.areWritesDelayed,
+        defersEarly: (database) => this.#defersEarly(database),
         isStalled: () => this.isBehindLongEntry,
         isCatchingUp: () => options.availability.isCatchingUp,
         isDiskStuck: () => this.diskHealth.isStuck,
@@ -221,8 +222,11 @@ export class Replica {
       isStalled: () => this.isBehindLongEntry,
       waitsForIndexCheck: () => this.#waitsForIndexCheck(),
       isCatchingUp: () => options.availability.isCatchingUp,
-      elsewhere: () =>
-        this.isBehindLongEntry || options.availability.isCatchingUp ? hooks.leaderReads() : null,
+      isApplyingLong: () => this.stateMachine.isApplyingLong,
+      elsewhere: () => {
+        const isBehind = this.isBehindLongEntry || this.stateMachine.isApplyingLong;
+        return isBehind || options.availability.isCatchingUp ? hooks.leaderReads() : null;
+      },
     });
   }
 
@@ -258,6 +262,13 @@ export class Replica {
   /** Whether every member supports rules F1 to F8. */
   get #hasShortcuts(): boolean {
     return this.stateMachine.level >= Since.followerQuorums;
+  }
+
+  /** A tenant's writes are short already, and their trials would wait for the threads that all databases share. */
+  #defersEarly(database: DatabaseId): boolean {
+    const { level, hasThread, databases } = this.stateMachine;
+    if (level < Since.earlyDeferral || !hasThread) return false;
+    return databases.get(database)?.database.limits.writeSteps === undefined;
   }
 
   get stopped(): boolean {
@@ -599,6 +610,7 @@ export class Replica {
       if (error) this.fail(error);
       else this.#applied(entry);
     });
+    if (this.stateMachine.isApplyingLong) this.reads.tryAllElsewhere();
   }
 
   #applied(entry: Entry): void {

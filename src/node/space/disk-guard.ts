@@ -58,6 +58,7 @@ export class DiskGuard {
       index !== this.#measured.index ||
       replica.applying ||
       replica.isExecutingLongWrite ||
+      this.#node.peering?.trials.isRunning ||
       this.#node.localTransactions.gate?.hasLongWrite;
     if (!isWriting && at - this.#measured.at < IDLE_MS) return;
     this.#measured = { at, index };
@@ -67,6 +68,8 @@ export class DiskGuard {
     // Old page versions go to the scratch file, and must not use up the reserve.
     if (this.isFull) replica.stateMachine.main.expireSnapshots(minFreeBytes / 4);
     this.#watchTrial();
+    // The long command can wait for space, which a follower's trial cannot.
+    if (this.isFull) this.#node.peering?.trials.discard();
     const isLeader = replica.raft.role === 'leader';
     if (isLeader) {
       this.isPaused = false;

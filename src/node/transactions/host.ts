@@ -4,6 +4,7 @@ import type { Raft } from '../../raft/contract.ts';
 import type { ClusterMachine } from '../../state-machine/contract.ts';
 import type { OpenMachineOptions } from '../open-machine.ts';
 import type { PartOptions } from '../part-options.ts';
+import type { FollowerTrials } from '../peers/follower-trials.ts';
 import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import type { ReadGate } from '../reads/read-gate.ts';
 import type { ApplyWaiters } from '../replica/apply-waiters.ts';
@@ -35,6 +36,8 @@ export interface Host {
     wake(): void;
   };
   readonly timeouts: Pick<LinkTimeouts, 'movingLink' | 'quorumRttMs' | 'requestMs'>;
+  /** Null until a peer has connected. */
+  readonly peering?: { readonly trials: Pick<FollowerTrials, 'share'> } | null;
   readonly shuttingDown: boolean;
   now(): number;
 }

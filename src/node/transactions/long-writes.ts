@@ -14,6 +14,7 @@ import { randomId } from '../../platform/contract.ts';
 import { shapeOf } from '../../sql/shape.ts';
 import type { ClusterMachine, StateMachine } from '../../state-machine/contract.ts';
 import { LONG_FUEL_PER_STEP, longFuel } from '../../state-machine/database/fuel.ts';
+import type { Progress } from '../../state-machine/database/offload.ts';
 import type { TrialEnd } from '../../state-machine/database/trial.ts';
 import { tokens } from '../../state-machine/modules/tokens.ts';
 import { isPostponement } from '../../state-machine/sessions/deferral.ts';
@@ -33,10 +34,13 @@ import {
   SEED_BYTES,
 } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
+import type { LogIndex } from '../../wire/entry.ts';
 import { isImportRequest, isUserWrite, Op, operationIsSlow } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import type { WriteOrder } from '../../wire/write-order.ts';
 import { reportedName } from '../in-database.ts';
 import { lowestCpuMs } from '../members/cpu-limit.ts';
+import type { SharedTrial } from '../peers/frames.ts';
 import { statementOf } from '../reports/statement-text.ts';
 import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
 import { commandBytes, type LongWrite, type PendingWrite } from '../writes/pending-write.ts';
@@ -84,17 +88,27 @@ export function describeWrite(
   }: Pick<Command, 'database' | 'body' | 'scope' | 'key'>,
 ): LongWrite {
   const token = tokenName(host, scope) ?? key?.scope ?? '';
-  const statement = statementOf({ operation: body }, true, String);
+  const migration = lastMigration(body);
+  const statement = statementOf({ operation: body }, migration === undefined, String);
   const sql = shapeOf(statement?.sql ?? '').slice(0, SQL_CHARACTERS) || `(${statement?.op})`;
   return {
     id: randomId(host.options.platform.entropy),
     database,
     sql,
+    ...(migration && { migration }),
     token,
     startedAt: host.now(),
     steps: 0,
     maxSteps: 0,
   };
+}
+
+/** A call also sends the migrations that were applied before. Only its trial knows which one is running. */
+function lastMigration(body: Uint8Array): LongWrite['migration'] {
+  const operation = body[0] === Op.migrate ? decodeOperation(body) : undefined;
+  if (operation?.op !== 'migrate') return undefined;
+  const last = operation.migrations.toSorted((a, b) => a.id - b.id).at(-1);
+  return last && { name: last.name.slice(0, SQL_CHARACTERS) };
 }
 
 type Lock = Pick<WriteLock<never>, 'reserve' | 'unreserve'>;
@@ -110,6 +124,8 @@ interface Job {
   isResolved: boolean;
   /** Its id in the `TrialJournal`, while it is recorded there. */
   journalId: number | null;
+  /** The index after which its latest trial started, which names that trial for the followers. */
+  sharedAfter: LogIndex | null;
   /** The earlier writes of its session that its resolution fails. */
   order: WriteOrder | undefined;
 }
@@ -174,6 +190,7 @@ export class LongWrites {
       failure: null,
       isResolved: false,
       journalId: null,
+      sharedAfter: null,
       // With full storage, a write comes here first, so no entry has checked its order yet.
       order: this.#host.options.storage.guard?.isFull ? command.order : undefined,
     });
@@ -336,24 +353,41 @@ export class LongWrites {
     status.maxSteps = Math.min(this.#budgetOf(job.command), cpu?.steps ?? Infinity);
     const startedAt = this.#host.now();
     const run = { steps: status.maxSteps, wall: proposals.wall(), seed };
-    const progress = (steps: number): void => {
+    const progress = ({ steps, migration }: Progress): void => {
       status.steps = steps;
+      if (migration === undefined) return;
+      const { sql, ...position } = migration;
+      status.sql = shapeOf(sql).slice(0, SQL_CHARACTERS);
+      status.migration = position;
     };
     // An action gets little more fuel than it would alone in an entry.
     const fuelSteps = isUserWrite(body[0]) ? run.steps / 2 : run.steps;
+    const request = {
+      ...run,
+      pages: cpu?.pages,
+      fuel: longFuel(fuelSteps, this.#cpuMs),
+      body,
+      scope,
+      isMaintenance: isMaintenance(job),
+    };
+    this.#unshare(job);
+    job.sharedAfter = this.#machine.applied.index;
+    this.#share(job.sharedAfter, request);
     // The trial may end in the middle of an entry, or before it has been returned.
-    this.#discard = this.#machine.trial(
-      {
-        ...run,
-        pages: cpu?.pages,
-        fuel: longFuel(fuelSteps, this.#cpuMs),
-        body,
-        scope,
-        isMaintenance: isMaintenance(job),
-        progress,
-      },
-      (end) => this.#soon(() => this.#tried(job, run, end, this.#host.now() - startedAt)),
+    this.#discard = this.#machine.trial({ ...request, progress }, (end) =>
+      this.#soon(() => this.#tried(job, run, end, this.#host.now() - startedAt)),
     );
+  }
+
+  /** Lets the followers run a trial too. */
+  #share(after: LogIndex, request: SharedTrial['request']): void {
+    this.#host.peering?.trials.share({ database: this.#machine.database.id, after, request });
+  }
+
+  /** Makes the followers discard the job's trial. */
+  #unshare(job: Job): void {
+    if (job.sharedAfter !== null) this.#share(job.sharedAfter, null);
+    job.sharedAfter = null;
   }
 
   #budgetOf({ body, maxSteps: ofToken = Infinity }: Command): number {
@@ -460,14 +494,17 @@ export class LongWrites {
   }
 
   #finish(job: Job, result: string): void {
-    const { id, token, sql, steps, startedAt } = job.status!;
+    const { id, token, sql, steps, startedAt, migration } = job.status!;
     const ms = Math.round(this.#host.now() - startedAt);
-    const fields = { id, ...nameOf(this.#machine), token, sql, ms, steps, result };
+    const what = migration ? { migration: migration.name } : { sql };
+    const fields = { id, ...nameOf(this.#machine), token, ...what, ms, steps, result };
     this.#host.options.logger.info('long write finished', fields);
     this.#forget(job);
     // The trial is still there if the write was abandoned, or its command was refused.
     this.#discard?.();
     this.#discard = null;
+    // A follower may still be running a write that is committed.
+    if (!job.isResolved || job.failure !== null) this.#unshare(job);
     this.#jobs.shift();
     this.#soon(() => this.#next());
   }

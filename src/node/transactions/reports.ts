@@ -57,9 +57,10 @@ export class Reports {
   log(database: ActiveDatabase, now: number): void {
     const write = this.longWrite(database);
     if (write === null || this.#logged.has(write) || now - write.startedAt < LOG_MS) return;
-    const { id, token, sql, startedAt } = write;
+    const { id, token, sql, migration, startedAt } = write;
     const named = databaseField(this.#host.replica.stateMachine, write.database);
-    const fields = { id, ...named, token, sql, ms: Math.round(now - startedAt) };
+    const file = migration && { migration: migration.name };
+    const fields = { id, ...named, token, ...file, sql, ms: Math.round(now - startedAt) };
     this.#logged.add(write);
     this.#host.options.logger.info('long write is running: other SQL writes wait', fields);
   }
@@ -94,7 +95,7 @@ export class Reports {
     for (const { lock, long } of databases) {
       if (long.running === null) continue;
       const { status, isProposed } = long.running;
-      const { id, database, token, sql, startedAt, steps, maxSteps } = status;
+      const { id, database, token, sql, migration, startedAt, steps, maxSteps } = status;
       yield {
         key: status,
         kind: 'write',
@@ -102,6 +103,7 @@ export class Reports {
         state: isProposed ? 'committed' : 'running',
         token: token || null,
         sql,
+        ...(migration && { migration }),
         startedAt,
         waitingWriters: lock.waiting + long.waiting,
         ...(maxSteps > 0 && { progress: { steps, maxSteps } }),

@@ -76,8 +76,9 @@ export interface PendingWrite {
 export interface LongWrite {
   readonly id: number;
   readonly database: DatabaseId;
-  /** The start of its SQL, without values. */
-  readonly sql: string;
+  /** The start of its SQL, without values. In a migration, that of the running statement. */
+  sql: string;
+  migration?: Running['migration'];
   /** The name of its token; '' if it has none. */
   readonly token: string;
   /** Monotonic milliseconds. */

@@ -40,6 +40,8 @@ export interface ProposalsOptions extends ForwardingOptions {
   readonly long?: {
     /** Whether there is fresh evidence that a long write runs, or is being applied here. */
     isRunning(): boolean;
+    /** Whether the entries of this database get `ENTRY_DEFERS_EARLY`. */
+    defersEarly(database: DatabaseId): boolean;
     /** Whether this node is held up by the entry that it is applying or receiving. */
     isStalled(): boolean;
     /** Whether this node is receiving a snapshot, or is far behind. */

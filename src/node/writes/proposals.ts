@@ -24,6 +24,7 @@ import {
 } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import {
+  ENTRY_DEFERS_EARLY,
   ENTRY_SLOW,
   type Entry,
   EntryKind,
@@ -478,7 +479,9 @@ export class Proposals {
     const { builder, writes, slow, preload } = batch;
     const { wall, elapsed } = this.#stamper!.next();
     const record = builder.finish(wall, elapsed, this.#options.seed());
-    const entry = raft.propose(record, EntryKind.commands, slow ? ENTRY_SLOW : 0);
+    const defersEarly = this.#options.long?.defersEarly(queue.database);
+    const flags = (slow ? ENTRY_SLOW : 0) | (defersEarly ? ENTRY_DEFERS_EARLY : 0);
+    const entry = raft.propose(record, EntryKind.commands, flags);
     const isRejected = typeof entry === 'string';
     if (isRejected) return null;
     queue.batches.proposed(record.length);

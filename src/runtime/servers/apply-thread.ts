@@ -9,6 +9,7 @@ import { speedUpPageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import { FEATURES } from '../../features/apply.ts';
 import type { FromApplier, ToApplier } from '../../node/replica/apply-protocol.ts';
 import { isFileFailure } from '../../platform/files.ts';
+import type { Progress } from '../../state-machine/database/offload.ts';
 import { applyWork } from '../../state-machine/database/offload-worker.ts';
 import { openThreadView } from '../../state-machine/interactive/view-thread.ts';
 import { threadScratch } from './open-scratch.ts';
@@ -43,7 +44,7 @@ export async function openApplier(
   });
   pages.openScratch = threadScratch(engine);
   const runInView = openThreadView(engine, pages);
-  const progress = (steps: number): void => send({ op: 'progress', steps });
+  const progress = (reached: Progress): void => send({ op: 'progress', progress: reached });
   return ({ id, work, ...snapshot }) => {
     sleeper.begin(id);
     batches = 0;

@@ -5,6 +5,7 @@ import { operationIsSlow } from '../../wire/operation.ts';
 import * as Since from '../../wire/since.ts';
 import type { AdmittedEntry } from '../sessions/admission.ts';
 import { ordinaryCpuBudget } from '../settings/cpu-budget.ts';
+import { statementSteps } from './early-deferral.ts';
 import type { EntryTransaction } from './entry-transaction.ts';
 import type { CommandContext } from './executor.ts';
 import { LONG_FUEL_PER_STEP } from './fuel.ts';
@@ -53,6 +54,10 @@ export class Budgets {
     const { fuel, writer } = this.#transaction;
     budget.fuel = this.#context.level >= Since.fuel ? fuel.limit(writer, long) : undefined;
     budget.statementFuel = budget.statementSteps * LONG_FUEL_PER_STEP;
+    if (this.#context.defersEarly) {
+      const steps = statementSteps(this.#context.settings, canonical);
+      budget.statementSteps = Math.min(budget.statementSteps, steps);
+    }
     return budget;
   }
 

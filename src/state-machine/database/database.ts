@@ -20,6 +20,7 @@ import {
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
+import { ENTRY_DEFERS_EARLY, flagsOfRecord } from '../../wire/entry.ts';
 import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
@@ -32,6 +33,7 @@ import { statementHooksOf } from '../steps/statement-hooks.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
 import { Budgets, LOOP_STEPS } from './budgets.ts';
+import { LARGE_SCHEMA_CHANGE, mayDeferEarly } from './early-deferral.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import {
   ApplyThreadRequired,
@@ -69,7 +71,10 @@ export const LONG_ENTRY_BYTES: number = 4 * 1024 * 1024;
 const SLOW_ENTRIES = 2;
 /** A statement of this size is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
-/** In a database with more pages, opening an instance costs little beside building an index twice. */
+/**
+ * In a database with more pages, a schema change is expected to be long. That decides the results of entries that defer
+ * early, so changing it needs a new feature level.
+ */
 const LARGE_PAGES = 2048;
 
 interface FailedAttempt {
@@ -123,6 +128,7 @@ export class Database {
   // The entry that is being applied.
 
   #admission: AdmittedEntry | null = null;
+  #defersEarly = false;
   #pass: Pass = 'first';
   #progress: Progress = 'running';
   #schemaChange: SchemaChange = 'none';
@@ -248,6 +254,9 @@ export class Database {
     // An engine without limits runs every write directly.
     const hasLimits = this.#engine.capabilities.stepLimit;
     context.mayDefer = context.level >= Since.longWrites && hasLimits && long === null;
+    context.isLargeDatabase = this.store.pageCount > LARGE_PAGES;
+    const isMarked = (flagsOfRecord(admission.input.bytes) & ENTRY_DEFERS_EARLY) !== 0;
+    this.#defersEarly = isMarked && context.mayDefer && context.level >= Since.earlyDeferral;
   }
 
   /** Returns whether the schema or the statistics changed. */
@@ -280,7 +289,8 @@ export class Database {
 
   /** Whether an attempt on the live instance would probably be wasted. With a thread, that attempt is short anyway. */
   #needsFreshRun({ sql }: SqlText): boolean {
-    if (this.context.mayOffload || this.store.pageCount <= LARGE_PAGES) return false;
+    const { mayOffload, isLargeDatabase } = this.context;
+    if (mayOffload || !isLargeDatabase || this.#defersEarly) return false;
     return this.#mayRestartFresh && isCreateIndex(sql);
   }
 
@@ -313,6 +323,7 @@ export class Database {
   }
 
   #vacuum(admission: AdmittedEntry): void {
+    this.context.defersEarly = false;
     const hasRun = runVacuum({
       admission,
       context: this.context,
@@ -461,6 +472,9 @@ export class Database {
     context.skip = skip;
     context.canonical = canonical;
     context.isRedo = false;
+    const { input, starts } = this.#admission!;
+    context.defersEarly =
+      this.#defersEarly && mayDeferEarly(this.#features, input.bytes, starts[ordinal]!);
     const budget = this.#budgets.ofCommand(this.#admission!, ordinal, canonical, this.watch);
     writer.beginCommand(budget);
   }
@@ -521,6 +535,7 @@ export class Database {
     context.skip = skip;
     context.canonical = true;
     context.isRedo = ok;
+    context.defersEarly = false;
     yield* this.#run(ordinal, true);
   }
 
@@ -622,7 +637,7 @@ export class Database {
     }
 
     // A soft limit decides nothing. The next attempt is the canonical one.
-    if (isLimit(error) && !canonical) {
+    if (isLimit(error) && !canonical && error !== LARGE_SCHEMA_CHANGE) {
       if (this.context.mayOffload) throw new ApplyThreadRequired();
       transaction.stats.canonicalRuns++;
       // In an ordinary run, that attempt could run out of fuel, and a third would follow.

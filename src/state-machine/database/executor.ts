@@ -37,10 +37,12 @@ import { Sequences } from '../sequences/sequences.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings/settings.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
+import { LARGE_SCHEMA_CHANGE } from './early-deferral.ts';
 import type { Effect } from './effect.ts';
 import { CommandEntropy } from './entropy.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { MarkedIndexes } from './marked-indexes.ts';
+import type { MigrationListener } from './migration-progress.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
 import { NO_OP_SQL, type Pragma, refuseExclusiveMode, refuseMore } from './pragmas.ts';
 import { danglingKeysError, flushVirtualTables } from './savepoint.ts';
@@ -261,6 +263,10 @@ export class CommandContext {
   mayOffload = false;
   /** Whether a command may be deferred, to run again as a long write. */
   mayDefer = false;
+  /** Whether a schema change may have to read many pages. */
+  isLargeDatabase = false;
+  /** Set in a trial. It is called before each statement of a migration. */
+  onMigration: MigrationListener | undefined;
   /** The SQL read last in this entry, and its offset. */
   #text: SqlText | null = null;
   #textReadAt = 0;
@@ -288,6 +294,8 @@ export class CommandContext {
   skip: ReadonlyMap<number, QuorliteError> | null = null;
   /** Whether this is the attempt whose limits decide the result. */
   canonical = false;
+  /** Whether the rules of `early-deferral.ts` apply. */
+  defersEarly = false;
   /** Whether this is a redo of a command that succeeded. Its guard is not checked again. */
   isRedo = false;
   /** The position of a statement or migration that has crashed the instance, if the command can continue without it. */
@@ -465,6 +473,8 @@ export class CommandContext {
     // Notify the steps, the foreign keys and the change capture.
     if (hasOwnCounters) writer.beginStatement();
     const written = tables ?? this.#writtenBy(statement, text);
+    if (this.defersEarly && this.isLargeDatabase && mayWrite && isSchemaChange(written))
+      throw LARGE_SCHEMA_CHANGE;
     if (mayWrite) this.hooks?.before(statement, text, written, effect);
     if (mayWrite && level >= Since.safeRebuilds) this.foreignKeys?.noteWrite(statement, written);
     const changesBefore = writer.totalChanges();

@@ -14,6 +14,7 @@ import { runLegacyMigration } from '../replay/migrations.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { damagedTable, isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
+import { progressReporter } from './migration-progress.ts';
 import { hashOf, hashOfSame, isEmptyMigration, statementsText } from './migration-text.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runScript } from './script.ts';
@@ -187,7 +188,7 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
   }
   try {
     yield* slicedSavepoint(context, 'migration', function* () {
-      if (!migration.isBaseline) yield* runFile(context, migration.sql.slice(0, migration.end));
+      if (!migration.isBaseline) yield* runFile(context, migration);
       context.writer.exec(CREATE_MIGRATIONS);
       context.writer.exec(yield* rowOf(context, migration));
     });
@@ -217,9 +218,11 @@ function* rowOf(
     VALUES (${id}, CAST(x'${text}' AS TEXT), '${hash}', ${Math.floor(wall)})`;
 }
 
-function runFile(context: CommandContext, sql: string): Sliced<unknown> {
-  if (context.level < Since.emulatedPragmas) return runLegacyMigration(context, sql);
-  return context.keys.during(() => runScript(context, sql));
+function* runFile(context: CommandContext, migration: Migration): Sliced<unknown> {
+  const sql = migration.sql.slice(0, migration.end);
+  if (context.level < Since.emulatedPragmas) return yield* runLegacyMigration(context, sql);
+  const report = yield* progressReporter(context, migration.name, sql);
+  return yield* context.keys.during(() => runScript(context, sql, report));
 }
 
 /** Adds the failed file and the applied ones to the error. */

@@ -1,6 +1,6 @@
 /** The apply thread's side of `offload.ts`: applies one long entry on a temporary `Database`. */
 
-import type { Engine, StatementWatch } from '../../../wasm/engine.ts';
+import type { Engine } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { isFileFailure } from '../../platform/files.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -15,13 +15,15 @@ import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { type ApplyScheduler, runToCompletion, type Sliced, TimeSlicer } from '../time-slicing.ts';
 import { Database } from './database.ts';
 import { forecastModules } from './module-forecast.ts';
-import type { EntryResult, EntryThread, EntryWork } from './offload.ts';
+import type { EntryResult, EntryThread, EntryWork, Progress } from './offload.ts';
 import { TableMarks } from './table-marks.ts';
 
 /** Steps between two reports of progress. */
 const PROGRESS_STEPS = 1000;
+/** The start of this many statements of a migration is reported too. */
+const REPORTED_STATEMENTS = 1000;
 
-type Progress = ((steps: number) => void) | undefined;
+type ProgressListener = (progress: Progress) => void;
 
 /** Applies an entry on the pages of `store`. Throws when the engine fails, as `Database.apply` does, and `WrongForecast`. */
 export function applyWork(
@@ -29,7 +31,7 @@ export function applyWork(
   features: Features,
   store: PageStore,
   work: EntryWork,
-  progress?: Progress,
+  progress?: ProgressListener,
 ): EntryResult {
   const database = openDatabase(engine, features, store, work, new TimeSlicer(null), progress);
   try {
@@ -102,7 +104,7 @@ function openDatabase(
   store: PageStore,
   work: EntryWork,
   slicer: TimeSlicer,
-  progress: Progress,
+  progress: ProgressListener | undefined,
 ): Database {
   const { level, settings } = work;
   const tables = new TableMarks();
@@ -112,18 +114,24 @@ function openDatabase(
   const feedBytes = settings.changeMs > 0 ? settings.changeBytes : work.feedBytes;
   const capture = feedBytes ? new Capture(feedBytes) : undefined;
   database.setSettings(settings, level, capture);
-  if (work.long !== null && progress) database.watch = watchOf(progress);
+  if (work.long !== null && progress) reportProgress(database, progress);
   return database;
 }
 
-function watchOf(progress: (steps: number) => void): StatementWatch {
+function reportProgress(database: Database, progress: ProgressListener): void {
   let steps = 0;
-  return {
+  let migration: Progress['migration'];
+  database.watch = {
     begin() {},
     isOver() {
-      if (++steps % PROGRESS_STEPS === 0) progress(steps);
+      if (++steps % PROGRESS_STEPS === 0) progress({ steps, migration });
       return false;
     },
+  };
+  database.context.onMigration = (reached) => {
+    migration = reached;
+    // A script of inserts would otherwise send a message for each row.
+    if (reached.statement <= REPORTED_STATEMENTS) progress({ steps, migration });
   };
 }
 

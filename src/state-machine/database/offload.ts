@@ -15,6 +15,7 @@ import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import type { CommandContext } from './executor.ts';
+import type { MigrationProgress } from './migration-progress.ts';
 import { type Forecast, runModules } from './module-forecast.ts';
 
 /** The thread's input. It must survive a structured clone. */
@@ -51,6 +52,13 @@ export interface EntryResult {
   readonly blocks?: readonly Block[] | undefined;
 }
 
+/** How far a trial has come. */
+export interface Progress {
+  /** An estimate of its steps. */
+  readonly steps: number;
+  readonly migration?: MigrationProgress | undefined;
+}
+
 export interface EntryThread {
   /** False once it is known that no thread can be used. */
   readonly isUsable: boolean;
@@ -63,13 +71,13 @@ export interface EntryThread {
   /**
    * Applies an entry to `store`, which has no other writer meanwhile. Calls `done` when all written pages are in the
    * store's open transaction. The result is null if the thread failed; the store is then unchanged, and `isDisk`
-   * says whether a file operation failed. `progress` receives an estimate of a long command's steps.
+   * says whether a file operation failed. Only a trial has `progress`.
    */
   run(
     work: EntryWork,
     store: PageStore,
     done: (result: EntryResult | null, reason?: string, isDisk?: boolean) => void,
-    progress?: (steps: number) => void,
+    progress?: (progress: Progress) => void,
   ): void;
   /** Stops `run` and discards its pages, without calling `done`. */
   cancel(): void;

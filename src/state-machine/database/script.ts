@@ -93,13 +93,18 @@ export function planStatement({ keys }: CommandContext, rebuilt: string | undefi
 /**
  * Runs every statement of `sql`. The first error stops it, and carries the statement's position.
  */
-export function* runScript(context: CommandContext, sql: string): Sliced<StatementResult[]> {
+export function* runScript(
+  context: CommandContext,
+  sql: string,
+  beforeStatement?: (position: number, from: number) => void,
+): Sliced<StatementResult[]> {
   const results: StatementResult[] = [];
   const rebuilds = yield* rebuildsIn(context, sql);
   for (let from = 0; from < sql.length;) {
     // Below feature level 2, leading semicolons and comments count towards a statement's length.
     if (context.level >= Since.statementChecks) from = yield* beginOfNext(context, sql, from);
     if (from === sql.length) break;
+    beforeStatement?.(results.length, from);
     try {
       planStatement(context, rebuilds.get(from));
       const { result, next } = yield* runScriptStep(context, sql, from);

@@ -52,7 +52,7 @@ export class TrialThreads {
             release();
             this.#turns.remove(task!);
           };
-          progress?.(0);
+          progress?.({ steps: 0 });
           // The thread takes over the buffer, and the trial may have to start again.
           thread.run({ ...work, bytes: work.bytes.slice() }, store, ran, progress);
         };

@@ -1,5 +1,5 @@
 /**
- * The leader's trial run of a long write. It writes into the page store's open transaction, and becomes visible only if
+ * A trial run of a long write, on the leader or a follower. It writes into the page store's open transaction, and becomes visible only if
  * its long command is committed and adopts it. Entries without SQL are applied meanwhile. Anything else that uses the
  * open transaction, or could change the result, discards the trial first.
  */
@@ -14,10 +14,10 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { hasCalls, Op } from '../../wire/operation.ts';
 import { decodeOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
-import { runToCompletion } from '../time-slicing.ts';
+import { runToCompletion, type Sliced, type TimeSlicer } from '../time-slicing.ts';
 import type { CommandContext } from './executor.ts';
 import { type Forecast, runModules } from './module-forecast.ts';
-import { type EntryResult, type Prepared, workOf } from './offload.ts';
+import { type EntryResult, type Prepared, type Progress, workOf } from './offload.ts';
 import type { TrialThread } from './trial-threads.ts';
 
 export interface TrialRequest extends LongRun {
@@ -26,8 +26,9 @@ export interface TrialRequest extends LongRun {
   readonly scope: string;
   /** The node's own maintenance, which a read-only database accepts. */
   readonly isMaintenance?: boolean;
-  /** Receives an estimate of the steps taken so far. */
-  progress(steps: number): void;
+  /** On a follower: the entry after which the leader started its own trial. */
+  readonly after?: LogIndex;
+  progress(progress: Progress): void;
 }
 
 /**
@@ -44,6 +45,8 @@ export class Trial {
   #done: ((end: TrialEnd) => void) | null;
   /** Set while the pages of a successful trial are in the open transaction. */
   #prepared: Prepared | null = null;
+  /** Continues the long command that waits for it. */
+  #resume: (() => void) | undefined;
 
   constructor(
     thread: TrialThread,
@@ -59,6 +62,10 @@ export class Trial {
 
   get body(): Uint8Array {
     return this.#request.body;
+  }
+
+  get after(): LogIndex {
+    return this.#request.after ?? Infinity;
   }
 
   /** Runs between two entries, while the store has no writer. `index` is the next log index. */
@@ -100,13 +107,20 @@ export class Trial {
     const done = this.#done;
     this.#done = null;
     done?.(end);
+    const resume = this.#resume;
+    this.#resume = undefined;
+    resume?.();
   }
 
-  /** Called before an entry runs SQL. Hands the result over if that is this trial's command, and discards it otherwise. */
-  take({ long }: AdmittedEntry): Prepared | null {
-    const prepared =
-      long !== null && equalBytes(long.seed, this.#request.seed) ? this.#prepared : null;
-    if (prepared === null) this.discard();
+  /** Whether the entry has this trial's long command. */
+  isOf({ long }: AdmittedEntry): boolean {
+    return long !== null && equalBytes(long.seed, this.#request.seed);
+  }
+
+  /** Hands the result over to its long command, or null if there is none. A follower's trial may have to finish first. */
+  *take(slicer: TimeSlicer): Sliced<Prepared | null> {
+    if (this.#done !== null) yield* slicer.until<void>((resume) => (this.#resume = resume));
+    const prepared = this.#prepared;
     this.#prepared = null;
     return prepared;
   }

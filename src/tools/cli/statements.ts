@@ -71,13 +71,13 @@ async function cancel(invocation: Invocation): Promise<void> {
     db.statements.cancel(id, { timeoutMs }),
   );
   output.result(statement, () => {
-    const { kind, ageMs, sql } = statement;
-    output.line(`cancelled ${kind} ${id} after ${seconds(ageMs)}: ${oneLine(sql)}`);
+    const { kind, ageMs } = statement;
+    output.line(`cancelled ${kind} ${id} after ${seconds(ageMs)}: ${oneLine(textOf(statement))}`);
   });
 }
 
 function cellsOf(statement: RunningStatement): string[] {
-  const { id, node, kind, mode, state, token, ageMs, progress, waitingWriters, sql } = statement;
+  const { id, node, kind, mode, state, token, ageMs, progress, waitingWriters } = statement;
   const used = progress ? `${Math.floor((100 * progress.steps) / progress.maxSteps)}%` : '-';
   const cells = [
     id,
@@ -89,7 +89,14 @@ function cellsOf(statement: RunningStatement): string[] {
     used,
     waitingWriters ?? '-',
   ];
-  return [...cells, sql].map((cell) => oneLine(String(cell)));
+  return [...cells, textOf(statement)].map((cell) => oneLine(String(cell)));
+}
+
+function textOf({ sql, migration }: RunningStatement): string {
+  if (migration === undefined) return sql;
+  const { name, statement, statements } = migration;
+  if (statement === undefined) return `migration ${name}`;
+  return `migration ${name}, statement ${statement} of ${statements}: ${sql}`;
 }
 
 function seconds(ms: number): string {
