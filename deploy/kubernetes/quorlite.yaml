@@ -16,8 +16,8 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 35 # includes preStop
       securityContext: { runAsNonRoot: true, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: { type: RuntimeDefault } }
-      topologySpreadConstraints:
-        - { topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: { matchLabels: { app: quorlite } } }
+      topologySpreadConstraints: # without minDomains, two voters would share a machine if there were only two
+        - { topologyKey: kubernetes.io/hostname, maxSkew: 1, minDomains: 3, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: { matchLabels: { app: quorlite } } }
         - { topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: quorlite } } }
       containers:
         - name: quorlite

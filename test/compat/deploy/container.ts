@@ -1,7 +1,7 @@
 /**
  * Runs a workload as a container engine would: as process 1 and the image's user, on the image's
  * read-only files.
- * It has no network namespace: a loopback address replaces `[::]` and `localhost`.
+ * It has no network namespace: a loopback address replaces `[::]`, `0.0.0.0` and `localhost`.
  */
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -69,7 +69,9 @@ export class Container {
   start(image: Image, workload: Workload): void {
     this.#image = image;
     this.output = '';
-    this.#workload = JSON.parse(JSON.stringify(workload).replaceAll('[::]', this.address));
+    this.#workload = JSON.parse(
+      JSON.stringify(workload).replace(/\[::\]|0\.0\.0\.0/g, this.address),
+    );
     for (const [name, text] of Object.entries(this.#workload.files ?? {})) {
       writeFileSync(join(this.#folder, 'config', name), text);
     }
@@ -126,8 +128,8 @@ export class Container {
   }
 
   #inside(command: readonly string[]): string[] {
-    const { name, env, volume, workdir } = this.#workload;
-    const place = [this.#image.root, this.#folder, volume, this.#image.user, name.split('.')[0]!];
+    const { name, hostname = name.split('.')[0]!, env, volume, workdir } = this.#workload;
+    const place = [this.#image.root, this.#folder, volume, this.#image.user, hostname];
     const variables = Object.entries(env).map((pair) => pair.join('='));
     return [
       ...NAMESPACES,

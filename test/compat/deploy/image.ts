@@ -3,8 +3,8 @@
  * before `assemble.sh`.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { ROOT } from '../../support/source.ts';
 
 export type Environment = { readonly [name: string]: string };
@@ -28,7 +28,7 @@ export function deployFile(path: string): string {
 export function buildImage(checkout: string, root: string): Image {
   const dockerfile = deployFile('image/Dockerfile');
   const last = dockerfile.slice(dockerfile.lastIndexOf('\nFROM scratch'));
-  const instruction = (name: string): string => new RegExp(`^${name} (.*)`, 'm').exec(last)![1]!;
+  const instruction = instructionsOf(last);
   const [, script] = /^RUN sh (\S+) rootfs\b/m.exec(dockerfile)!;
   execFileSync('sh', [join(ROOT, script!), root], { cwd: checkout });
   // Mount points that the platforms use.
@@ -50,6 +50,36 @@ export function buildImage(checkout: string, root: string): Image {
     entrypoint: JSON.parse(instruction('ENTRYPOINT')),
     cmd: JSON.parse(instruction('CMD')),
   };
+}
+
+/**
+ * Builds the image of `deploy/embedded` in `root`. The files of the server's image replace its base image, and links to
+ * their packages replace `npm install`.
+ */
+export function buildApplicationImage(checkout: string, root: string): Image {
+  buildImage(checkout, root);
+  const instruction = instructionsOf(deployFile('embedded/Dockerfile'));
+  const workdir = instruction('WORKDIR');
+  for (const name of Object.keys(JSON.parse(deployFile('embedded/package.json')).dependencies)) {
+    const link = join(root, workdir, 'node_modules', name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(name === 'quorlite' ? '/opt/quorlite' : `/opt/quorlite/node_modules/${name}`, link);
+  }
+  for (const name of ['package.json', 'app.js'])
+    copyFileSync(join(ROOT, 'deploy/embedded', name), join(root, workdir, name));
+  return {
+    root,
+    user: instruction('USER'),
+    workdir,
+    env: { PATH: '/usr/bin', ...variablesOf(instruction('ENV')) },
+    entrypoint: [],
+    cmd: JSON.parse(instruction('CMD')),
+  };
+}
+
+/** Returns a function that looks up the argument of a Dockerfile's instruction. */
+function instructionsOf(dockerfile: string): (name: string) => string {
+  return (name) => new RegExp(`^${name} (.*)`, 'm').exec(dockerfile)![1]!;
 }
 
 /** Reads `A=1 B=2`. */

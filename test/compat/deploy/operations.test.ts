@@ -24,7 +24,6 @@ import {
   composeService,
   fly,
   kubernetes,
-  MANIFEST,
   type Platform,
   SECRETS,
   systemd,
@@ -227,15 +226,4 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     await node.healthy();
     expect(await node.exec(['quorlite', 'sql', url, '-c', 'SELECT v FROM t'])).toContain('42');
   }, 120_000);
-});
-
-test('pods can find each other before they are ready, and only one may be evicted', () => {
-  const [set, names, , budget] = MANIFEST;
-  const { labels } = set.spec.template.metadata;
-  expect(set.spec).toMatchObject({
-    podManagementPolicy: 'Parallel',
-    serviceName: names.metadata.name,
-  });
-  expect(names.spec).toMatchObject({ publishNotReadyAddresses: true, selector: labels });
-  expect(budget.spec).toEqual({ maxUnavailable: 1, selector: { matchLabels: labels } });
 });

@@ -11,8 +11,10 @@ export type Probe = { scheme: string; port: number; path: string } | readonly st
 
 /** One container or service. */
 export interface Workload {
-  /** Its DNS name. The part before the first dot is its host name. */
+  /** Its DNS name. */
   readonly name: string;
+  /** Default: the part of `name` before the first dot. */
+  readonly hostname?: string;
   readonly command: readonly string[];
   readonly env: Environment;
   readonly workdir: string;
@@ -38,19 +40,37 @@ export const SECRETS = {
 /** The secrets of the platforms that require an encryption key. */
 const SECRETS_WITH_KEY: Environment = { ...SECRETS, QUORLITE_ENCRYPTION_KEY: '5e'.repeat(32) };
 
-/** The objects of the manifest. */
-export const MANIFEST = parseAllDocuments(deployFile('kubernetes/quorlite.yaml')).map((one) =>
-  one.toJS(),
-);
+/** The objects of the manifests for standalone servers, and for an application that embeds its node. */
+export const [MANIFEST, EMBEDDED_MANIFEST] = [
+  objectsOf('kubernetes/quorlite.yaml'),
+  objectsOf('embedded/kubernetes.yaml'),
+];
 
-/** A pod of the StatefulSet. */
-export const kubernetes: Platform = (id, image) => {
-  const [{ metadata, spec }] = MANIFEST;
+function objectsOf(path: string) {
+  return parseAllDocuments(deployFile(path)).map((one) => one.toJS());
+}
+
+/** A pod of the StatefulSet of standalone servers. */
+export const kubernetes: Platform = (id, image) => podOf(MANIFEST, id, image);
+
+/** A pod of a manifest's StatefulSet. `configMaps` has the data of those that exist, by name. */
+export function podOf(
+  [{ metadata, spec }]: typeof MANIFEST,
+  id: number,
+  image: Image,
+  configMaps: { readonly [name: string]: Environment } = {},
+): Workload {
   const [container] = spec.template.spec.containers;
   const pod = `${metadata.name}-${id - 1}`;
   const fields: Environment = { 'metadata.name': pod, 'metadata.namespace': 'shop' };
   const env: Record<string, string> = { ...image.env, ...(container.envFrom && SECRETS) };
   for (const { name, value, valueFrom } of container.env) {
+    const reference = valueFrom?.configMapKeyRef;
+    if (reference) {
+      const data = configMaps[reference.name];
+      if (data || !reference.optional) env[name] = data![reference.key]!;
+      continue;
+    }
     env[name] = valueFrom
       ? (fields[valueFrom.fieldRef?.fieldPath] ?? SECRETS_WITH_KEY[valueFrom.secretKeyRef.key]!)
       : String(value).replace(/\$\((\w+)\)/g, (whole, earlier) => env[earlier] ?? whole);
@@ -64,7 +84,7 @@ export const kubernetes: Platform = (id, image) => {
     probes: [container.livenessProbe.httpGet, container.readinessProbe.httpGet],
     graceSeconds: spec.template.spec.terminationGracePeriodSeconds,
   };
-};
+}
 
 /** A service of the Compose file. `dotEnv` is the content of `.env`. */
 export function composeService(name: string, image: Image, dotEnv: Environment): Workload {
@@ -116,6 +136,36 @@ export const fly: Platform = (id, image) => {
     graceSeconds: config.kill_timeout,
   };
 };
+
+/** The Fly.io configuration of the application that embeds its node. */
+export const EMBEDDED_FLY = parseToml(deployFile('embedded/fly.toml')) as unknown as FlyConfig & {
+  readonly app: string;
+  readonly kill_signal: string;
+  readonly primary_region: string;
+  readonly deploy: object;
+  readonly http_service: {
+    internal_port: number;
+    checks: readonly [{ path: string; interval: string; timeout: string }];
+  };
+};
+
+/** The Machine of that application in `region`. `secrets` are set besides the usual ones. */
+export function machineIn(region: string, image: Image, secrets: Environment): Workload {
+  const { app, env, mounts, http_service, kill_timeout } = EMBEDDED_FLY;
+  const place = { FLY_APP_NAME: app, FLY_REGION: region };
+  return {
+    name: `${region}.${app}.internal`,
+    hostname: '148ed193b95e89',
+    command: [...image.entrypoint, ...image.cmd],
+    env: { ...image.env, ...env, ...SECRETS_WITH_KEY, ...secrets, ...place },
+    workdir: image.workdir,
+    volume: mounts[0].destination,
+    probes: [
+      { scheme: 'HTTP', port: http_service.internal_port, path: http_service.checks[0].path },
+    ],
+    graceSeconds: kill_timeout,
+  };
+}
 
 /** A setting of the systemd unit. */
 export function unitSetting(name: string): string {
