@@ -96,11 +96,10 @@ function explain(error: unknown, output: Output, where: string): string[] {
   if (error.outcome === 'unknown' && error.code !== 'CORRUPT') {
     lines.push(...indent('the write may or may not have been applied'));
   }
-  const hint = hintOf(error);
-  // After a failed migration, the hint lists the earlier ones that were applied.
-  if (error.outcome === 'applied' && !/\b(?:was|were) applied\b/.test(hint ?? ''))
-    lines.push(...indent('the write was applied'));
-  lines.push(...indent(hint));
+  // If a statement failed, `applied` refers only to the earlier migrations, which the hint lists.
+  const hasFailedSql = error.statement !== undefined || error.code.startsWith('SQL_');
+  if (error.outcome === 'applied' && !hasFailedSql) lines.push(...indent('the write was applied'));
+  lines.push(...indent(hintOf(error)));
   return lines;
 }
 

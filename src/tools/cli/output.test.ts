@@ -67,3 +67,16 @@ test('completion offers no name with control characters', async () => {
   const [names] = completer.complete('SELECT a');
   expect([names.includes('accounts'), names.includes(HOSTILE)]).toEqual([true, false]);
 });
+
+test.each([
+  ['SQL_CONSTRAINT', {}, false],
+  ['BAD_REQUEST', { statement: 0 }, false],
+  ['RESULT_TOO_LARGE', { hint: 'the rows were applied' }, true],
+] as const)(
+  'the fields of %s %j decide whether the whole write counts as applied',
+  (code, fields, isWhole) => {
+    const { written, output } = capture(false);
+    printError(new QuorliteError(code, 'failed', { outcome: 'applied', ...fields }), output);
+    expect(written.stderr.includes('the write was applied')).toBe(isWhole);
+  },
+);
