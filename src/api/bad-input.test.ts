@@ -136,7 +136,7 @@ test('an oversized statement is refused before it reaches the node', async () =>
     ['/v1/query', { sql }],
     ['/v1/txn', { statements }],
   ] as const) {
-    await refused(await large.request(path, post(body)), 'SQL_ERROR', 'string or blob too big');
+    await refused(await large.request(path, post(body)), 'SQL_ERROR', 'the SQL text');
   }
 });
 

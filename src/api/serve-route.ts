@@ -8,6 +8,7 @@ import { inDatabase } from '../node/in-database.ts';
 import type { MeteredEndpoint } from '../node/metrics/monitor.ts';
 import { Claim } from '../node/pools.ts';
 import { withTimeZone } from '../node/time-zone-service.ts';
+import { reword } from '../state-machine/replay/rewording.ts';
 import type { TraceParent } from '../tracing/contract.ts';
 import { joinTrace } from '../tracing/trace-context.ts';
 import { AssertionError } from '../util/assert.ts';
@@ -332,7 +333,7 @@ function explain(
       stack,
     });
   }
-  return error;
+  return reword(error);
 }
 
 function finish(api: ApiContext, route: AnyRoute, status: number, ms: number): void {

@@ -13,22 +13,22 @@ export function failedOutcome(code: ErrorCode, message: string, outcome: Outcome
   return { ok: false, index: 0, error: new QuorliteError(code, message, { outcome }) };
 }
 
-/** The error of a write that timed out. */
+/** The error of a write that timed out. The steps of a read-only transaction get it too, so it does not speak of a write. */
 export function writeTimeout(
   leaderKnown: boolean,
   outcome: Outcome,
   slowLink: string = '',
 ): QuorliteError {
-  if (slowLink !== '') return slowLinkTimeout('write', slowLink, outcome);
+  if (slowLink !== '') return slowLinkTimeout('request', slowLink, outcome);
   return leaderKnown
-    ? new QuorliteError('TIMEOUT', 'the write timed out', { outcome })
+    ? new QuorliteError('TIMEOUT', 'the request timed out', { outcome })
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable', {
         outcome,
       });
 }
 
 export function slowLinkTimeout(
-  call: 'read' | 'write',
+  call: 'read' | 'request',
   link: string,
   outcome: Outcome,
 ): QuorliteError {

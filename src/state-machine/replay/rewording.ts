@@ -9,6 +9,7 @@
  * Clients and adapters, including released ones, match these fragments, so a rule must preserve them:
  * `migration N "name"`, `BEGIN is not allowed` (and the other transaction keywords), `malformed bytes: …`.
  */
+import { COLUMNS_MAX } from '../../../wasm/limits.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../../util/error.ts';
 
 /** Each `{}` in `stored` matches any text. `shown` refers to these as `$1`, `$2` and so on. */
@@ -141,6 +142,10 @@ const SQL_NOT_ALLOWED: readonly Rule[] = [
     'the statement is nested too deep and not allowed: use fewer triggers that set off triggers, cascading foreign keys, views of views or nested queries',
     'the statement is nested too deeply: use fewer levels of triggers, cascading foreign keys, views or subqueries',
   ],
+  [
+    'a statement with so many different or long names is not allowed, because compiling it takes too long: use {}',
+    `the statement has too many columns or other names to compile in time: use at most ${COLUMNS_MAX} columns in a table or a result, and $1`,
+  ],
 ];
 
 const SQL_TIMEOUT: readonly Rule[] = [
@@ -178,6 +183,11 @@ export const MESSAGE_RULES: { readonly [code in ErrorCode]?: readonly Rule[] } =
     [
       'ROLLBACK is no statement here',
       'ROLLBACK cannot be sent as SQL in an interactive transaction',
+    ],
+    // SQLite has one message for both limits.
+    [
+      'string or blob too big',
+      'string or blob too big: the SQL text of the statement, or one value or row, exceeds its size limit',
     ],
   ],
   FORBIDDEN: [
@@ -290,7 +300,7 @@ export const HINT_RULES: readonly Rule[] = [
   ],
   [
     'the cluster settings valueBytes and sqlBytes bound values and statements',
-    'the cluster settings valueBytes and sqlBytes limit the size of values and statements',
+    'the cluster setting sqlBytes limits the SQL text, so bind large values as parameters or split the statement; the cluster setting valueBytes limits a value or row',
   ],
   [
     'the cluster setting patternBytes bounds patterns',

@@ -82,6 +82,13 @@ describe('on a follower', () => {
     },
   );
 
+  test('a read-only transaction that times out is not reported as a write', async () => {
+    await open();
+    cluster.world.network.isolate(processOf(near).name);
+    const read = db.begin({ mode: 'readonly', timeoutMs: 200 }).then((tx) => tx.query('SELECT 1'));
+    await expect(read).rejects.toMatchObject({ code: 'TIMEOUT', message: 'the request timed out' });
+  });
+
   test('the leader runs the transaction while a member is below feature level 8', async () => {
     await open({ featureLevel: { 3: 7 } });
     const tx = await db.begin({ mode: 'immediate' });

@@ -1,4 +1,5 @@
 /** Maps errors to the codes and messages of libSQL's server, where an equivalent exists. */
+import { reword } from '../../../state-machine/replay/rewording.ts';
 import { type ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { primaryName } from '../../../util/sqlite-codes.ts';
 import { withHint } from '../../../wire/problem.ts';
@@ -18,7 +19,7 @@ export function errorJson(error: QuorliteError): string {
   const { sqliteCode } = error;
   const primary = sqliteCode && primaryName(sqliteCode);
   return JSON.stringify({
-    message: messageOf(error),
+    message: messageOf(reword(error)),
     code: error.code === 'FORBIDDEN' ? error.code : (CODES[error.code] ?? primary ?? error.code),
     extended_code: primary === sqliteCode ? undefined : sqliteCode,
   });

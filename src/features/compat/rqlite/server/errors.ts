@@ -2,6 +2,7 @@
  * Errors of the rqlite API. Statement errors appear among the results, and others set the HTTP
  * status.
  */
+import { reword } from '../../../../state-machine/replay/rewording.ts';
 import type { ErrorCode, QuorliteError } from '../../../../util/error.ts';
 import { codeNumber } from '../../../../util/sqlite-codes.ts';
 import { problemHeaders, withHint } from '../../../../wire/problem.ts';
@@ -29,7 +30,7 @@ export function isStatementError({ code, outcome }: QuorliteError): boolean {
 
 export function failedResult(error: QuorliteError, operation: 'execute' | 'query'): Result {
   return {
-    error: statementText(error, operation),
+    error: statementText(reword(error), operation),
     sqliteErrno: codeNumber(error.sqliteCode ?? ''),
   };
 }
