@@ -180,6 +180,16 @@ describe.skipIf(!CAN_CONTAIN)('three instances of an application', () => {
       await site.loseDisk(1);
       await site.start([1]);
       load.add(site.instance(1));
+      const [command] = /[\w/]*node_modules\S+ cluster status/.exec(GUIDE)!;
+      const status = [
+        ...command.split(' '),
+        `https://${recipe(1, false).name}:4001`,
+        '--json',
+        '--timeout',
+        '60000',
+      ];
+      const { members } = JSON.parse(await site.instance(2).exec(status));
+      expect(members).toMatchObject(IDS.map(() => ({ voter: true })));
       const before = load.written;
 
       // Each instance stops as soon as the previous one passes its probes.

@@ -65,6 +65,8 @@ export function buildApplicationImage(checkout: string, root: string): Image {
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(name === 'quorlite' ? '/opt/quorlite' : `/opt/quorlite/node_modules/${name}`, link);
   }
+  mkdirSync(join(root, workdir, 'node_modules/.bin'));
+  symlinkSync('/usr/bin/quorlite', join(root, workdir, 'node_modules/.bin/quorlite'));
   for (const name of ['package.json', 'app.js'])
     copyFileSync(join(ROOT, 'deploy/embedded', name), join(root, workdir, name));
   return {

@@ -16,7 +16,8 @@ afterAll(() => node.shutdown());
 
 describe('SQL above sqlBytes', () => {
   test.each(['query', 'execute', 'batch'] as const)('in %s', async (method) => {
-    await expect(node.client[method](LONG)).rejects.toMatchObject({
+    const call: (sql: string) => Promise<unknown> = node.client[method];
+    await expect(call(LONG)).rejects.toMatchObject({
       sqliteCode: 'SQLITE_TOOBIG',
       message: expect.stringContaining(TOO_BIG),
       hint: expect.stringContaining('bind large values as parameters'),
