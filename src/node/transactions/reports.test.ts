@@ -16,7 +16,7 @@ function setUp() {
   const ended: [Holder, QuorliteError][] = [];
   let draws = 0;
   const entropy = { fill: (bytes: Uint8Array) => bytes.fill(++draws) };
-  const logger = { info: (_: string, fields: object) => logged.push(fields) };
+  const logger = { info: (event: string, fields: object) => logged.push({ event, ...fields }) };
   const options = { platform: { entropy }, logger };
   const host = {
     options,
@@ -58,10 +58,11 @@ test("the holder's statement is a long write after 100 ms, with one id and no va
   expect(reports.longWrite(database)).toBeNull();
 });
 
-test('a long write is logged once, after a second', () => {
+test("the holder's statement is logged once, after a second, as a transaction", () => {
   const { reports, database, clock, logged } = setUp();
   for (clock.now of [999, 1000, 2000]) reports.log(database, clock.now);
-  expect(logged).toMatchObject([{ sql: 'UPDATE t SET v = ?', ms: 1000 }]);
+  const event = 'a transaction holds the write lock: other SQL writes wait';
+  expect(logged).toMatchObject([{ event, sql: 'UPDATE t SET v = ?', ms: 1000 }]);
 });
 
 test('only the id that was reported cancels the statement', () => {

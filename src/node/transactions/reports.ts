@@ -62,7 +62,11 @@ export class Reports {
     const file = migration && { migration: migration.name };
     const fields = { id, ...named, token, ...file, sql, ms: Math.round(now - startedAt) };
     this.#logged.add(write);
-    this.#host.options.logger.info('long write is running: other SQL writes wait', fields);
+    // A transaction's statement may be an ordinary one on a busy machine.
+    const event = this.longStatement(database)
+      ? 'a transaction holds the write lock: other SQL writes wait'
+      : 'long write is running: other SQL writes wait';
+    this.#host.options.logger.info(event, fields);
   }
 
   /** In a gate that `isLocal`, the lock holder waits until it has a loan. */
