@@ -211,3 +211,7 @@ export const outages = 8;
 export const earlyDeferral = 8;
 /** The leader sends its trials to the followers, which run them at the same time. */
 export const followerTrials = 8;
+/** A write with an idempotency key can name the key of its predecessor (`write-order.ts`). */
+export const keyOrder = 8;
+/** A token that is restricted to tables may use `PRAGMA page_count`. */
+export const visiblePageCount = 8;
