@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { ReaderThreads } from '../../../src/platform/reader-threads.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { runHere } from '../../support/cli.ts';
-import { freePorts } from '../../support/process-cluster.ts';
+import { eventually, freePorts } from '../../support/process-cluster.ts';
 import { type TestThreads, testThreads } from '../../support/reader-threads.ts';
 import { startThreaded } from '../../support/threaded-node.ts';
 
@@ -62,7 +62,7 @@ const indexes = ({ node }: Member, consistency?: 'stale') =>
 async function expectEqualReplicas(): Promise<void> {
   const { index } = await leader.node.client.execute('INSERT INTO t (v) VALUES (0)');
   const states = () => members.map(({ node }) => node.service.databaseHash());
-  await expect.poll(() => states().every((state) => state.index >= index)).toBe(true);
+  await eventually(async () => states().every((state) => state.index >= index));
   expect(new Set(states().map(({ hash }) => hash)).size).toBe(1);
 }
 
