@@ -30,7 +30,7 @@ export const SYSTEM_TABLES: ReadonlyMap<string, string> = new Map([
 export const CONFLICTS: readonly string[] = ['', 'OR IGNORE', 'OR REPLACE', 'OR ABORT'];
 /** The key of an internal import option, which sets `Publish.keepsCounters`. */
 export const KEEPS_COUNTERS: unique symbol = Symbol('keepsCounters');
-/** The key of an internal import option: a SQLite file must replace every table and view of the database. */
+/** The key of an internal import option: a SQLite file must replace every table and view of the database, and SQL only what it drops. */
 export const REPLACES_ALL: unique symbol = Symbol('replacesAll');
 /** Rows per staging statement. */
 export const GROUP_ROWS = 32;

@@ -29,7 +29,7 @@ import { probe } from './load/probe-schema.ts';
 import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
 import type { OpenInput } from './open-source.ts';
-import { refuseLeftovers } from './plan/leftovers.ts';
+import { refuseLeftovers, refuseUndropped } from './plan/leftovers.ts';
 import { Plan } from './plan/plan.ts';
 import { checkReplacedRows } from './plan/replaced-rows.ts';
 import {
@@ -72,7 +72,10 @@ export class Job {
     let survey = await surveyOf(parts, live);
     if (survey.looksBackTo !== null) survey = await surveyOf(parts, live, survey.looksBackTo);
     const plan = new Plan(survey, live, options, reading.replacedRows);
-    if (REPLACES_ALL in options && reading.format === 'sqlite') refuseLeftovers(plan);
+    if (REPLACES_ALL in options) {
+      if (reading.format === 'sqlite') refuseLeftovers(plan);
+      else refuseUndropped(plan);
+    }
     if (plan.replacedRows !== null)
       await checkReplacedRows(cluster, live, plan.replacedRows, reading);
     // Most of the pages in use may be those of the earlier attempt.

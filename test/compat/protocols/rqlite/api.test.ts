@@ -319,11 +319,26 @@ describe('a backup', () => {
       const bytes = await (await ask(`${url}/db/backup?${flags}`)).arrayBuffer();
       const plain = flags.includes('compress') ? gunzipSync(bytes) : Buffer.from(bytes);
       expect(plain.toString()).toContain(flags.includes('sql') ? 'INSERT INTO' : 'SQLite format 3');
-      await run('UPDATE kept SET n = 2');
+      await run(flags.includes('sql') ? 'DROP TABLE kept' : 'UPDATE kept SET n = 2');
       expect(await text('/db/load', bytes)).toBe('{"results":[]}');
       expect(await cells('SELECT n FROM kept')).toEqual(['one']);
     },
   );
+
+  test('as a dump replaces only the tables that it drops', async () => {
+    const tables = `CREATE TABLE dumped(n); CREATE INDEX dumped_n ON dumped(n);
+      CREATE VIRTUAL TABLE dumped_words USING fts5(text);`;
+    await run(`${tables} INSERT INTO dumped VALUES(1)`);
+    const dump = (drops: string): string =>
+      `BEGIN; ${drops} ${tables} INSERT INTO dumped VALUES(2); COMMIT;`;
+    const drop = 'DROP TABLE IF EXISTS dumped_words;';
+    expect(await text('/db/load', dump(drop))).toMatch(
+      /^409 the database already has table dumped, index dumped_n\b.*drop them first/,
+    );
+    expect(await cells('SELECT n FROM dumped')).toEqual([1]);
+    expect(await text('/db/load', dump(`${drop} DROP TABLE dumped;`))).toBe('{"results":[]}');
+    expect(await cells('SELECT n FROM dumped')).toEqual([2]);
+  });
 
   test('is refused as a SQLite file while the database has tables or views that it lacks', async () => {
     await run(

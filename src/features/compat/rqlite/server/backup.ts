@@ -44,6 +44,7 @@ export async function backup(call: Call, options: Options): Promise<ApiResponse>
 /**
  * `POST /db/load` and `/boot`. rqlite disables foreign keys by default, so dangling references are
  * allowed. In rqlite, a SQLite file replaces the whole database, so it must leave no old table here.
+ * A dump runs as SQL there, so it replaces only what it drops.
  */
 export async function load(call: Call, options: Options): Promise<ApiResponse> {
   let { request } = call;
