@@ -80,6 +80,23 @@ describe.skipIf(NO_SQLITE)('an import matches sqlite3', () => {
     await expectEqual(db, file);
   });
 
+  test("a script resets the AUTOINCREMENT counters, but a dump keeps other tables' counters", async () => {
+    const { db } = await nodeWith();
+    await db.execute('CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)');
+    async function nextIdAfter(script: string): Promise<unknown> {
+      await db.batch('INSERT INTO t VALUES (40); DELETE FROM t');
+      await db.import(bytes(script));
+      return (await db.execute('INSERT INTO t DEFAULT VALUES')).lastInsertRowid;
+    }
+    const reset = 'DELETE FROM sqlite_sequence;';
+    expect(await nextIdAfter(reset)).toBe(1);
+    expect(await nextIdAfter(`DELETE FROM t; ${reset} INSERT INTO t VALUES (NULL);`)).toBe(2);
+    expect(await nextIdAfter(`CREATE TABLE a (n); ${reset} DELETE FROM t;`)).toBe(1);
+    expect(await nextIdAfter(`CREATE TABLE b (n); ${reset}`)).toBe(41);
+    const lower = `DELETE FROM t; ${reset} INSERT INTO sqlite_sequence VALUES ('t', 5);`;
+    await expect(nextIdAfter(lower)).rejects.toThrow('cannot lower counters');
+  });
+
   test('a virtual table with one apostrophe in its definition', async () => {
     const file =
       fileWith(`CREATE VIRTUAL TABLE "it's" USING fts5(a); INSERT INTO "it's" VALUES ('x');

@@ -14,7 +14,7 @@ import type { Part, RowBlock } from '../blocks.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
 import type { Plan } from '../plan/plan.ts';
-import { isSystem } from '../plan/survey.ts';
+import { isCounterReset, isSystem } from '../plan/survey.ts';
 import { classifyStatement, type StatementInfo } from '../sql/statements.ts';
 import { layoutOf, type TableLayout } from './layout.ts';
 
@@ -140,6 +140,7 @@ function runs(plan: Plan, meaning: StatementInfo): boolean {
     );
   if (!('table' in meaning)) return false;
   if (meaning.table === null) return true;
+  if (isCounterReset(meaning)) return plan.survey.resetsCounters;
   // Let the database reject a write to a system table, with its own message.
   if (isSystem(meaning.table)) return meaning.verb === 'write';
   return 'name' in meaning ? plan.takes(meaning) : plan.takesTable(meaning.table);

@@ -70,6 +70,11 @@ export function isSystem(table: string): boolean {
   return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
 }
 
+/** Whether a statement is `DELETE FROM sqlite_sequence` without `WHERE`. */
+export function isCounterReset(meaning: StatementInfo): boolean {
+  return meaning.verb === 'clear' && meaning.table === 'sqlite_sequence';
+}
+
 /** Whether a statement uses 'localtime' or 'utc'. */
 export function dependsOnTimeZone(sql: string): boolean {
   return TIME_ZONE.test(sql);
@@ -94,9 +99,11 @@ export class Survey {
   script: { readonly part: number; readonly line: number } | null = null;
   /**
    * If the script uses `last_insert_rowid()` or `changes()`, the last plain row block, where the
-   * script must then start.
+   * script must then start. Likewise for a `DELETE FROM sqlite_sequence` that must run.
    */
   looksBackTo: number | null = null;
+  /** Whether `DELETE FROM sqlite_sequence` runs. That of a dump does not, so that other tables keep their counters. */
+  resetsCounters = false;
   longestStatement: Largest = NOTHING;
   longestPattern: Largest = NOTHING;
   /** Whether the input has queries, whose results an import discards. */
@@ -115,7 +122,8 @@ export class Survey {
   readonly #plainParts: number;
   #parts = 0;
   #lastPlainRows: number | null = null;
-  #clearsCounters = false;
+  /** The first `DELETE FROM sqlite_sequence`. */
+  #counterReset: { readonly part: number; readonly line: number } | null = null;
   /** Line of an unfinished BEGIN. */
   #open: number | null = null;
 
@@ -135,16 +143,35 @@ export class Survey {
     this.#parts++;
   }
 
-  /** Throws `BAD_REQUEST` for an empty or truncated input. */
+  /** Throws `BAD_REQUEST` for an empty or truncated input, and for counters that cannot be set. */
   end(hasHeader: boolean = false): void {
     if (this.#parts === 0 && !hasHeader)
       throw badRequest(`${this.#name} contains nothing to import`);
+    this.#decideCounterReset();
     if (this.#open === null) return;
     throw this.#error(
       this.#open,
       'the file ends before the COMMIT of this transaction',
       'the file may be truncated; otherwise add COMMIT; at its end',
     );
+  }
+
+  /** A dump deletes the counters before it inserts its own, of which it may have none. */
+  #decideCounterReset(): void {
+    if (this.#counterReset === null) return;
+    const { part, line } = this.#counterReset;
+    const createsTables = [...this.objects.values()].some(({ type }) => type === 'table');
+    if (this.tallies.has('sqlite_sequence')) {
+      if (this.script === null || createsTables) return;
+      throw this.#error(
+        line,
+        'a script cannot lower counters with DELETE and INSERT on sqlite_sequence',
+        'nothing was imported; use UPDATE sqlite_sequence, or run the script with quorlite sql -f',
+      );
+    }
+    this.resetsCounters = this.script !== null || !createsTables;
+    if (this.resetsCounters && part < (this.script?.part ?? Infinity))
+      this.looksBackTo = Math.min(this.looksBackTo ?? part, part);
   }
 
   #count({ table, columns, conflict, count, bytes, largest }: RowBlock): void {
@@ -192,7 +219,7 @@ export class Survey {
    */
   #dependsOnOrder(table: string): boolean {
     if (this.#parts >= this.#plainParts || this.#triggered.has(table)) return true;
-    const isDump = this.#clearsCounters || this.pragmas.get('foreign_keys') === 'OFF';
+    const isDump = this.#counterReset !== null || this.pragmas.get('foreign_keys') === 'OFF';
     if (isDump || !this.tallies.has('sqlite_sequence')) return false;
     return new Tokens(this.objects.get(objectKey('table', table))?.sql ?? '').pass('AUTOINCREMENT');
   }
@@ -201,7 +228,10 @@ export class Survey {
     const meaning = classifyStatement(sql);
     this.#keys.take(meaning);
     if (this.#isOmitted(meaning, sql, line)) return;
-    this.#clearsCounters ||= meaning.verb === 'clear' && meaning.table === 'sqlite_sequence';
+    if (isCounterReset(meaning)) {
+      this.#counterReset ??= { part: this.#parts, line };
+      if (this.#parts >= this.#plainParts) this.#beginScript(line);
+    }
     if ('table' in meaning && meaning.verb !== 'write' && isSystem(meaning.table)) return;
     this.longestStatement = larger(this.longestStatement, utf8Length(sql), line);
     this.longestPattern = larger(this.longestPattern, patternBytes(sql), line);
