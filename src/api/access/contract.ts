@@ -100,8 +100,8 @@ export interface Lifetime {
   hasEnded(): boolean;
   /**
    * Calls back when this node has applied all but the last few seconds of revocations; usually
-   * synchronously.
+   * synchronously. With `isExact`, it must have applied all of them, which needs a majority.
    */
-  whenCurrent(done: (error: QuorliteError | null) => void): void;
+  whenCurrent(done: (error: QuorliteError | null) => void, isExact?: boolean): void;
   onEnd: Caller['onEnd'];
 }

@@ -34,7 +34,9 @@ test('a lagging node accepts a new token, and rejects all requests with a revoke
   const way = [leader.process.name, late.process.name] as const;
   const admin = cluster.embedded(leader.id);
   network.clog(...way);
-  const admitted = gateAt(late).admit((await admin.tokens.create('app', WRITER)).token);
+  const admitted = gateAt(late).admit(
+    (await admin.tokens.create('app', { rights: ['admin'] })).token,
+  );
   network.unclog(...way);
   const caller = await admitted;
   const transaction = handleOver(caller.service);
@@ -47,8 +49,12 @@ test('a lagging node accepts a new token, and rejects all requests with a revoke
     caller.service.query({ sql: 'SELECT 1', consistency: 'linearizable', timeoutMs: 5000 }, done),
   );
   const step = codeOf(transaction.run({ sql: 'SELECT 1' }, LIMITS));
+  const change = new Promise((done) =>
+    caller.service.admin({ op: 'transfer', to: late.id }, 5000, done),
+  );
   network.unclog(...way);
   expect(await step).toBe('UNAUTHENTICATED');
+  expect(await change).toMatchObject({ code: 'UNAUTHENTICATED' });
   expect(await written).toMatchObject({
     error: { code: 'UNAUTHENTICATED', outcome: 'not-applied' },
   });

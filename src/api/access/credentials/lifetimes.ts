@@ -43,8 +43,8 @@ export class Lifetimes {
       hasEnded: () =>
         (table !== undefined && table.get(id) === undefined) ||
         (expiresAt !== null && clock.wallMs() >= expiresAt),
-      whenCurrent: (done) =>
-        table === undefined || table.isTrusted ? done(null) : table.catchUp(done),
+      whenCurrent: (done, isExact) =>
+        table === undefined || (!isExact && table.isTrusted) ? done(null) : table.catchUp(done),
       onEnd: (listener) => this.#subscribe({ lifetime, listener }),
     };
     return lifetime;

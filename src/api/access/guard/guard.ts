@@ -121,10 +121,10 @@ export class Guard {
 
   /**
    * Calls back with null once the token is known to be valid and to have `right`, otherwise with
-   * the error.
+   * the error. `isExact` also rules out a revocation that this node has not applied yet.
    */
-  whenAllowed(right: Right, done: (error: QuorliteError | null) => void): void {
-    this.lifetime.whenCurrent((error) => done(error ?? thrownBy(() => this.needs(right))));
+  whenAllowed(right: Right, done: (error: QuorliteError | null) => void, isExact?: boolean): void {
+    this.lifetime.whenCurrent((error) => done(error ?? thrownBy(() => this.needs(right))), isExact);
   }
 
   /** Throws `NO_QUORUM` if the node would hand the call back, so that retries during an election use up no rate. */

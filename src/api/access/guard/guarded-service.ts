@@ -228,7 +228,7 @@ function guardedFind(guard: Guard): NodeService['findDatabase'] {
 
 function asAdmin<T>(
   guard: Guard,
-  action: AuditAction,
+  action: AuditAction & { readonly op: string },
   done: Callback<T>,
   run: (done: Callback<T>) => void,
   level: AuditLevel = 'admin',
@@ -238,7 +238,9 @@ function asAdmin<T>(
     guard.audit(level, action, error, database);
     done(error, value);
   };
-  guard.whenAllowed('admin', (error) => (error ? finish(error, null) : run(finish)));
+  // These calls bypass the log's check of the token. Those on statements must work while a write blocks the cluster.
+  const isExact = !action.op.startsWith('statements.');
+  guard.whenAllowed('admin', (error) => (error ? finish(error, null) : run(finish)), isExact);
 }
 
 /** The database that a request restores, searches or creates. The request has not been validated yet. */
