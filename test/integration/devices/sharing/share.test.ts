@@ -139,6 +139,23 @@ test('reads needs feature level 8, and unfenced names a table until then', async
   expect((await shareWith({ unfenced: ['every'] })).changed).toBe(true);
 });
 
+test('below feature level 8, a new action cannot rely on the read fence, and a stored one stays', async () => {
+  const db = await withLists({ featureLevel: { 1: 7 } });
+  const reading = withAction(1, 'SELECT count(*) FROM items');
+  const refusal = { code: 'NOT_SUPPORTED', message: expect.stringContaining('more reads items') };
+  await expect(db.share(reading)).rejects.toMatchObject(refusal);
+
+  const schemaVersion = (await db.queryValue('PRAGMA schema_version')) as number;
+  const definition = JSON.stringify(reading);
+  const stored = { op: 'share', definition, replaces: 0, schemaVersion } as const;
+  await new Promise((done) =>
+    driverOf(db).write((out) => writeOperation(out, stored), LIMITS, done, Op.share),
+  );
+  expect((await db.share(reading)).changed).toBe(false);
+  expect((await db.share({ ...reading, version: 2 })).changed).toBe(true);
+  await expect(db.share(withAction(3, 'SELECT * FROM items'))).rejects.toMatchObject(refusal);
+});
+
 test('a named database takes its definition and its used keys to a fork and to another cluster', async () => {
   const from = runningCluster('source', { size: 1 }).cluster;
   const to = runningCluster('target', { size: 1 }).cluster;

@@ -13,6 +13,7 @@ import { releaseOf } from '../../../../wire/feature-level.ts';
 import { Op, writeOperation } from '../../../../wire/operation.ts';
 import type { CommandOutcome } from '../../../../wire/result.ts';
 import * as Since from '../../../../wire/since.ts';
+import { fencedReads } from '../../sharing/definition/fenced-sql.ts';
 import type { Querying, Rows } from '../../sharing/definition/schema.ts';
 import { shapeProblems } from '../../sharing/definition/shape.ts';
 import { timeZoneProblems } from '../../sharing/definition/time-zones.ts';
@@ -61,7 +62,7 @@ export async function share(
     refuse(timeZoneProblems(definition));
 
     // A node that has just started reports the current feature level only after a read.
-    await requireSupport(driver, definition, limits());
+    await requireSupport(driver, definition, isComparable ? stored : undefined, limits());
     const operation = { op: 'share', definition: json, replaces, schemaVersion } as const;
     const outcome = await new Promise<CommandOutcome>((done) =>
       driver.write((out) => writeOperation(out, operation), limits(), done, Op.share),
@@ -145,6 +146,7 @@ function linearizableRead(
 async function requireSupport(
   driver: Driver,
   definition: SharingDefinition,
+  stored: SharingDefinition | undefined,
   limits: CallLimits,
 ): Promise<void> {
   const { features, engines } = await driver.status(limits);
@@ -154,10 +156,28 @@ async function requireSupport(
       hint: `nothing was stored; upgrade all nodes to ${releaseOf(Since.fencedReads)}, and until then name those tables in unfenced`,
     });
   }
+  if (features.level < Since.fencedReads) refuseNewReads(definition, stored);
   if (engines?.current.startsWith('sqljs')) {
     throw new QuorliteError('NOT_SUPPORTED', 'the engine sqljs cannot fence actions', {
       hint: 'nothing was stored; switch to the engine sqlite',
     });
+  }
+}
+
+/** An unchanged action is accepted, because it reads nothing that it did not read before. */
+function refuseNewReads(next: SharingDefinition, stored: SharingDefinition | undefined): void {
+  for (const [name, action] of Object.entries(next.actions)) {
+    const isStored = stored && canonicalJson([stored.actions[name]]) === canonicalJson([action]);
+    const known = isStored ? fencedReads(action, stored) : [];
+    const tables = fencedReads(action, next).filter((table) => !known.includes(table));
+    if (tables.length === 0) continue;
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `action ${name} reads ${tables.join(', ')}, and would see other groups' rows below feature level ${Since.fencedReads}`,
+      {
+        hint: `nothing was stored; first upgrade all nodes to ${releaseOf(Since.fencedReads)}, and remove the option featureLevel`,
+      },
+    );
   }
 }
 

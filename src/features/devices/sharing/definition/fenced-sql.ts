@@ -7,7 +7,12 @@
  */
 
 import { foldCase, quotedName, quotedText } from '../../../../sql/names.ts';
-import type { SharedTable, SharingAction, SharingDefinition } from '../wire/definition.ts';
+import {
+  type SharedTable,
+  type SharingAction,
+  type SharingDefinition,
+  statementsOfAction,
+} from '../wire/definition.ts';
 import type { Querying } from './schema.ts';
 import { mayNameTable, type NamedToken, statementsOf, type Target, targetOf } from './sql-facts.ts';
 
@@ -32,15 +37,31 @@ export function* fencedSql(
     if (table.everyone || unfenced.includes(name)) continue;
     const folded = foldCase(name);
     if (target?.table === folded) edits.push(...fenceTarget(tokens, target, table, action));
-    const isNamed = tokens.some(
-      (token, at) => token.name === folded && mayNameTable(tokens, at, target),
-    );
-    if (!isNamed || reads.includes(name)) continue;
+    if (!mayRead(tokens, target, folded) || reads.includes(name)) continue;
     const columns = ['*', ...(yield* rowidColumns(name, tokens))];
     const where = visibleRows(name, action, definition);
     queries.set(folded, `SELECT ${columns} FROM main.${quotedName(name)} WHERE ${where}`);
   }
   return edited(sql, [...hideTables(tokens, queries), ...edits]);
+}
+
+/** The tables of which the fence hides rows from an action's queries. */
+export function fencedReads(action: SharingAction, { tables }: SharingDefinition): string[] {
+  const named = [...(action.unfenced ?? []), ...(action.reads ?? [])];
+  const statements = statementsOfAction(action).flatMap(({ sql }) => [...statementsOf(sql)]);
+  return Object.keys(tables)
+    .filter((name) => !tables[name]!.everyone && !named.includes(name))
+    .filter((name) =>
+      statements.some((tokens) => mayRead(tokens, targetOf(tokens), foldCase(name))),
+    );
+}
+
+function mayRead(
+  tokens: readonly NamedToken[],
+  target: Target | undefined,
+  table: string,
+): boolean {
+  return tokens.some(({ name }, at) => name === table && mayNameTable(tokens, at, target));
 }
 
 /** Makes a statement read `query` wherever it reads the case-folded `table`. */
