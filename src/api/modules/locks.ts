@@ -77,6 +77,7 @@ async function acquire(call: Call<BodyOf<typeof acquireBody>>): Promise<ApiRespo
   const token = rows[0]![0] as number;
   const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt, needsFullLease: true };
   await waitInQueue(turnCalls(call), place, waitMs);
+  if (place.holds) await restartLease(call, key, token);
   return lockResponse(call, rows, index);
 }
 
@@ -84,7 +85,14 @@ async function renew(call: Call<BodyOf<typeof renewBody>>): Promise<ApiResponse>
   const { token, ttlMs = null, timeoutMs } = call.body;
   const request = { operation: RENEW, params: [call.path['key']!, token, ttlMs] };
   const { rows, index } = await change(call, request, timeoutMs);
+  await restartLease(call, call.path['key']!, token);
   return lockResponse(call, rows, index);
+}
+
+/** A write with an `Idempotency-Key` may have returned an earlier attempt's lease. Throws `LOCK_LOST` if that has ended. */
+async function restartLease(call: Call<unknown>, key: string, token: number): Promise<void> {
+  if (!call.request.headers.has('idempotency-key')) return;
+  await turnCalls(call).write({ operation: RENEW, params: [key, token] });
 }
 
 async function release(call: Call): Promise<ApiResponse> {

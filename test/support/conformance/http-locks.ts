@@ -53,6 +53,18 @@ export function describeLocks(api: () => HttpCaller): void {
     expect((await api().post(path, { waitMs: 0 }, key)).body).toEqual(body);
   });
 
+  test('an idempotent retry fails once its lease has ended', async () => {
+    const path = `/v1/locks/ended${Date.now()}`;
+    const acquire = () => api().post(path, { waitMs: 0 }, { 'idempotency-key': path });
+    const { token } = (await acquire()).body;
+    const renew = () => api().post(`${path}/renew`, { token }, { 'idempotency-key': `r ${path}` });
+    expect((await renew()).status).toBe(200);
+    await api().post(`${path}/renew`, { token, ttlMs: 100 });
+    expect((await api().post(path, {})).body.token).toBeGreaterThan(token);
+    expectProblem(await acquire(), 409, 'LOCK_LOST');
+    expectProblem(await renew(), 409, 'LOCK_LOST');
+  });
+
   test('a transaction is refused when its lock is lost', async () => {
     const table = await api().table();
     const key = `rows ${table}`;
