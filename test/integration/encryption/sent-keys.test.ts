@@ -13,34 +13,31 @@ const token = 'the API secret of this test';
 const WITHHELD = 'the private key was not sent';
 
 test.each([
-  { encryptionKey: 'none', status: 400, hello: 'hello_error', rows: [] },
-  { encryptionKey: '5a'.repeat(32), status: 200, hello: 'hello_ok', rows: [1] },
-])(
-  'remoteEncryptionKey needs an encrypted node: $hello',
-  async ({ encryptionKey, ...expected }) => {
-    const { client, url } = await new Site().start('data', undefined, {
-      listen: '127.0.0.1:0',
-      encryptionKey,
-    });
-    await client.execute('CREATE TABLE t (n)');
-    const headers = { 'x-turso-encryption-key': btoa('k'.repeat(32)) };
-    const requests = [{ type: 'execute', stmt: { sql: 'INSERT INTO t VALUES (1)' } }];
-    const body = JSON.stringify({ requests });
-    const { status } = await fetch(`${url}/v2/pipeline`, { method: 'POST', headers, body });
-    const socket = new WebSocket(url.replace('http', 'ws'), ['hrana3'], { headers });
-    onTestFinished(() => socket.terminate());
-    await once(socket, 'open');
-    socket.send('{"type":"hello"}');
-    const hello = JSON.parse(String(await once(socket, 'message').then(([data]) => data))).type;
-    expect({ status, hello, rows: await numbers(client) }).toEqual(expected);
+  ['a plain', 'none'],
+  ['an encrypted', '5a'.repeat(32)],
+])('%s node refuses remoteEncryptionKey', async (_, encryptionKey) => {
+  const { client, url } = await new Site().start('data', undefined, {
+    listen: '127.0.0.1:0',
+    encryptionKey,
+  });
+  await client.execute('CREATE TABLE t (n)');
+  const headers = { 'x-turso-encryption-key': btoa('k'.repeat(32)) };
+  const requests = [{ type: 'execute', stmt: { sql: 'INSERT INTO t VALUES (1)' } }];
+  const body = JSON.stringify({ requests });
+  const { status } = await fetch(`${url}/v2/pipeline`, { method: 'POST', headers, body });
+  const socket = new WebSocket(url.replace('http', 'ws'), ['hrana3'], { headers });
+  onTestFinished(() => socket.terminate());
+  await once(socket, 'open');
+  socket.send('{"type":"hello"}');
+  const hello = JSON.parse(String(await once(socket, 'message').then(([data]) => data))).type;
+  expect([status, hello, await numbers(client)]).toEqual([400, 'hello_error', []]);
 
-    for (const name of ['key', 'rekey', 'hexkey', 'hexrekey', 'textkey', 'textrekey']) {
-      await expect(client.execute(`PRAGMA ${name} = '00'`)).rejects.toMatchObject({
-        code: 'SQL_NOT_ALLOWED',
-      });
-    }
-  },
-);
+  for (const name of ['key', 'rekey', 'hexkey', 'hexrekey', 'textkey', 'textrekey']) {
+    await expect(client.execute(`PRAGMA ${name} = '00'`)).rejects.toMatchObject({
+      code: 'SQL_NOT_ALLOWED',
+    });
+  }
+});
 
 test('clients, commands and the proxy send the key of backups only to loopback, without TLS', async () => {
   const site = new Site();

@@ -6,7 +6,7 @@
 import type { Call } from '../../../../api/context.ts';
 import { ENCRYPTION_KEY_HEADER } from '../../../../api/hrana-offer.ts';
 import { badRequest } from '../../../../util/error.ts';
-import { requireEncryption } from '../encryption-key.ts';
+import { keyRefusal } from '../encryption-key.ts';
 import { type Fields, has, parseMessage, textIn } from '../requests.ts';
 
 export function bodyOfCall(call: Call): Fields | Promise<Fields> {
@@ -19,8 +19,8 @@ export function bodyOfCall(call: Call): Fields | Promise<Fields> {
 }
 
 /** Rejects headers that the node cannot honour. */
-export function checkHeaders({ api, request: { headers } }: Call<unknown>): void {
-  if (headers.get(ENCRYPTION_KEY_HEADER)) requireEncryption(api);
+export function checkHeaders({ request: { headers } }: Call<unknown>): void {
+  if (headers.get(ENCRYPTION_KEY_HEADER)) throw keyRefusal();
   if (headers.has('idempotency-key')) {
     throw badRequest('Hrana does not support Idempotency-Key', 'use POST /v1/txn');
   }

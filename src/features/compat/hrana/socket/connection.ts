@@ -21,7 +21,7 @@ import { asQuorliteError, badRequest, QuorliteError } from '../../../../util/err
 import { Fifo } from '../../../../util/fifo.ts';
 import { ByteWriter } from '../../../../wire/bytes.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
-import { requireEncryption } from '../encryption-key.ts';
+import { keyRefusal } from '../encryption-key.ts';
 import { errorJson } from '../errors.ts';
 import { Executor } from '../executor.ts';
 import { MAX_HELLO_BYTES, SOCKET_IDLE_MS } from '../limits.ts';
@@ -175,7 +175,7 @@ class Connection implements LinkEvents, OpenResource {
       const caller = await this.#api.gate.admit(
         has(message, 'jwt') ? textIn(message, 'jwt') : null,
       );
-      if (this.#offer.hasKey) requireEncryption(this.#api);
+      if (this.#offer.hasKey) throw keyRefusal();
       this.#database = await this.#findDatabase(caller);
       if (this.#isClosed) return;
       this.#unwatch();
