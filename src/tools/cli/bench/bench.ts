@@ -87,7 +87,7 @@ export const benchCommand: Definition = {
     keep: { type: 'boolean', help: 'Keep the _bench table after the benchmark' },
     ...DATABASE_FLAGS,
   },
-  details: `Creates the table _bench and drops it at the end. An existing table of that name is replaced. ${URL_DETAILS}`,
+  details: `Creates the table _bench and drops it at the end. Fails if that table exists. ${URL_DETAILS}`,
   examples: [
     'quorlite bench',
     'quorlite bench --embedded -c 1,64',
@@ -219,7 +219,12 @@ async function measure(
 }
 
 async function prepare(client: Client): Promise<void> {
-  await client.execute('DROP TABLE IF EXISTS _bench');
+  if ((await client.query("SELECT 1 FROM pragma_table_info('_bench')")).length > 0) {
+    throw new QuorliteError('CONFLICT', 'the database already has a table _bench', {
+      retryable: false,
+      hint: 'nothing was changed; if an earlier benchmark has left it, run DROP TABLE _bench',
+    });
+  }
   await client.execute(BENCH_TABLE);
   await client.txn([{ sql: INSERT, many: rows(0, SEED_ROWS) }]);
 }
