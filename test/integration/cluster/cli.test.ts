@@ -382,10 +382,12 @@ describe('dev', () => {
         'BEGIN IMMEDIATE; INSERT INTO typed VALUES (3); END;',
         'BEGIN CONCURRENT; INSERT INTO typed VALUES (6); COMMIT;',
         'BEGIN; INSERT INTO typed VALUES (4);',
+        '.counter typed add',
         '.quit\r',
       ];
       const shown = await atTerminal(['sql', urls[0]!], lines.join('\r'), join(folder, 'typed'));
       expect(shown).toMatch(/inside 1.*ROLLBACK to leave it.*committed, log index.*no COMMIT/s);
+      expect(shown).toContain('not allowed inside a transaction');
       const script = `BEGIN; SAVEPOINT a; DELETE FROM typed; ROLLBACK TO a; INSERT INTO typed VALUES (5); COMMIT;
       SELECT n FROM typed ORDER BY n`;
       const { stdout } = await runHere(['sql', urls[0]!, '-c', script, '--format', 'csv']);

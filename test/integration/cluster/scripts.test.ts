@@ -176,6 +176,19 @@ describe('BEGIN … COMMIT is one transaction', () => {
   const tables = () =>
     node.client.query("SELECT name FROM sqlite_schema WHERE name IN ('whole', 'gone')");
 
+  test('statements before a ROLLBACK run, and are undone', async () => {
+    await node.client.batch('CREATE TABLE tried (a UNIQUE); INSERT INTO tried VALUES (1)');
+    const count = 'SELECT count(*) AS n FROM tried;';
+    const dryRun = `BEGIN; INSERT INTO tried VALUES (2); ${count} ROLLBACK; ${count}`;
+    for (const before of ['', 'PRAGMA foreign_keys = OFF;', 'CREATE TEMP TABLE scratch (a);']) {
+      const { stdout, stderr } = await sqlHere(['-c', before + dryRun, '--format', 'csv']);
+      expect([stdout.match(/\d/g), stderr]).toEqual([['2', '1'], '']);
+    }
+    const wrong = save('wrong.sql', 'BEGIN;\nINSERT INTO tried VALUES (1);\nROLLBACK;');
+    const { code, stderr } = await sqlHere(['-f', join(folder, wrong)]);
+    expect([code, stderr]).toEqual([1, expect.stringContaining('wrong.sql:2: UNIQUE')]);
+  });
+
   test('it is atomic; ROLLBACK and a missing COMMIT apply nothing', async () => {
     const input = `BEGIN;\nCREATE TABLE gone (a);\nROLLBACK;
 BEGIN IMMEDIATE;\nCREATE TABLE whole (a UNIQUE);\nINSERT INTO whole VALUES (1);\nEND TRANSACTION;
@@ -185,7 +198,7 @@ begin;\nCREATE TABLE gone (a);\nINSERT INTO whole VALUES (2)`;
       stdout: '',
       stderr: `error BAD_REQUEST: standard input:8: the script ends before the COMMIT of this transaction, so the transaction was not applied
   check whether the file is truncated; otherwise end it with COMMIT;
-before the error: 2 statements, 1 row changed; these changes remain applied
+before the error: 3 statements, 1 row changed; these changes remain applied
 `,
     });
     expect(await tables()).toEqual([{ name: 'whole' }]);
@@ -310,4 +323,11 @@ SELECT count(*) AS n FROM child;`;
     stdout: 'n\n─\n2\n',
     stderr: '7 statements, 1 row changed\n',
   });
+});
+
+test('bench keeps a table that has the name of its own', async () => {
+  await node.client.batch('CREATE TABLE _bench (a); INSERT INTO _bench VALUES (1)');
+  const flags = ['--seconds', '0.1', '-c', '1', '--workloads', 'insert'];
+  expect((await runHere(['bench', node.url, ...flags])).stderr).toContain('DROP TABLE _bench');
+  expect(await node.client.query('SELECT a FROM _bench')).toEqual([{ a: 1 }]);
 });

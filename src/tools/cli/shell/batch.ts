@@ -11,6 +11,7 @@ import { statementsOf } from '../../../sql/statements.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { UsageError } from '../usage.ts';
+import { UNDO } from './batching-splitter.ts';
 import { checkEntrySize } from './entry-size.ts';
 import { isHumanFormat } from './format.ts';
 import { printWrite, runStatement, type Shell } from './runner.ts';
@@ -62,7 +63,8 @@ async function runBatch(
     // An atomic batch that succeeds has no failures among its results.
     return response.results as ExecuteResult<SqlValue[]>[];
   }
-  const results = await connection.state.run(statementsOf(text), send).catch((error: unknown) => {
+  const statements = statementsOf(text);
+  const results = await connection.state.run(statements, send).catch((error: unknown) => {
     // Programs need the results. For a person, it is enough to know that the batch was applied.
     if (!isHumanFormat(settings.format) || !isAppliedWithoutResults(error)) throw error;
     return null;
@@ -70,9 +72,15 @@ async function runBatch(
   if (results === null)
     return output.note('applied, but the connection was lost before the results arrived');
   const tally = shell.tally ?? new Tally();
+  let isUndone = false;
   for (const [position, result] of results.entries()) {
     if (added?.has(position)) continue;
-    await printWrite({ ...shell, tally }, result);
+    const { sql } = statements[position]!;
+    if (sql === UNDO.begin || sql === UNDO.rollback) {
+      isUndone = sql === UNDO.begin;
+      continue;
+    }
+    await printWrite({ ...shell, tally: isUndone ? new Tally() : tally }, result);
     tally.statements++;
   }
   if (shell.tally !== null || !isHumanFormat(settings.format)) return;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { BatchingSplitter } from './batching-splitter.ts';
+import { BatchingSplitter, UNDO } from './batching-splitter.ts';
 import type { ScriptPart } from './script-splitter.ts';
 
 function shown({ line, kind, text, error }: ScriptPart): string {
@@ -64,7 +64,12 @@ describe('statements that must be sent together', () => {
       'a;BEGIN;\nb;\n\nc;COMMIT;d;begin immediate transaction;e;/* now */ End Transaction;f',
       ['1 statement: a;', '2 batch: b;\n\nc;', '4 statement: d;', '4 batch: e;', '4 statement: f'],
     ],
-    ['nothing for nothing', 'BEGIN;COMMIT;BEGIN;a;ROLLBACK;b;', ['1 statement: b;']],
+    ['nothing for nothing', 'BEGIN;COMMIT;BEGIN;ROLLBACK;b;', ['1 statement: b;']],
+    [
+      'from BEGIN to ROLLBACK',
+      'BEGIN;a;ROLLBACK;b;',
+      [`1 batch: ${UNDO.begin} a; ${UNDO.rollback}`, '1 statement: b;'],
+    ],
     [
       'what is out of place stays',
       'COMMIT;BEGIN;a;BEGIN;ROLLBACK TO a;COMMIT;ROLLBACK',
@@ -80,7 +85,10 @@ describe('statements that must be sent together', () => {
     [
       'ROLLBACK under foreign_keys off',
       'PRAGMA foreign_keys=OFF;BEGIN;PRAGMA defer_foreign_keys=ON;b;ROLLBACK;c;PRAGMA foreign_keys=ON;d',
-      ['1 batch: PRAGMA foreign_keys=OFF; c; PRAGMA foreign_keys=ON;', '1 statement: d'],
+      [
+        `1 batch: PRAGMA foreign_keys=OFF; ${UNDO.begin} PRAGMA defer_foreign_keys=ON; b; ${UNDO.rollback} c; PRAGMA foreign_keys=ON;`,
+        '1 statement: d',
+      ],
     ],
     [
       'keys are deferred until COMMIT',

@@ -3,6 +3,7 @@
  * command, which is one transaction.
  *
  * - Statements between BEGIN and COMMIT become one batch, without those two.
+ * - So do those between BEGIN and ROLLBACK, inside a savepoint that undoes them.
  * - So do statements from `PRAGMA foreign_keys = OFF` until it is turned on again or the script
  *   ends. Otherwise the next command would enforce foreign keys, and DROP TABLE would cascade.
  * - In a script, so do statements from the creation of a TEMP object to its DROP, or to the end.
@@ -17,6 +18,12 @@ import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';
 
 const SETTING_COMMAND = /^\.(?:mode|timer|slow|consistency|help)\b/;
 
+/** The statements that replace the BEGIN and the ROLLBACK of a transaction. */
+export const UNDO = {
+  begin: 'SAVEPOINT quorlite_shell;',
+  rollback: 'ROLLBACK TO quorlite_shell;',
+} as const;
+
 interface OpenTransaction {
   readonly line: number;
   /** The buffer position and the relaxed foreign key PRAGMAs at BEGIN. */
@@ -28,10 +35,12 @@ interface OpenTransaction {
 export class BatchingSplitter extends ScriptSplitter {
   /** Selects statements that bypass an empty buffer: those of an interactive transaction. */
   passThrough: (sql: string) => boolean = () => false;
+  /** At a terminal, ROLLBACK withdraws buffered statements, so that a typo cannot fail their batch. */
+  discardsOnRollback = false;
   readonly scope: CommandScope = new CommandScope();
   #buffer = new PartBuffer();
   #open: OpenTransaction | null = null;
-  /** Whether the last transaction was rolled back. */
+  /** Whether the last transaction was discarded. */
   #rolledBack = false;
   /** Line of a BEGIN that the script never ended; 0 if there is none. */
   #unfinishedLine = 0;
@@ -94,7 +103,7 @@ export class BatchingSplitter extends ScriptSplitter {
       return true;
     }
     if (control?.verb === 'commit') this.#commit(this.#open);
-    else if (control?.verb === 'rollback') this.#rollback(this.#open);
+    else if (control?.verb === 'rollback') this.#rollback(this.#open, line);
     else return false;
     return true;
   }
@@ -106,7 +115,22 @@ export class BatchingSplitter extends ScriptSplitter {
     this.#rolledBack = false;
   }
 
-  #rollback({ before, loose }: OpenTransaction): void {
+  #rollback(open: OpenTransaction, line: number): void {
+    const isEmpty = this.#buffer.mark().length === open.before.length;
+    if (isEmpty || this.discardsOnRollback) {
+      this.#discard(open);
+      return;
+    }
+    this.#buffer.enclose(
+      open.before,
+      { kind: 'statement', text: UNDO.begin, line: open.line },
+      { kind: 'statement', text: UNDO.rollback, line },
+    );
+    this.scope.relaxed = new Set(open.loose);
+    this.#open = null;
+  }
+
+  #discard({ before, loose }: OpenTransaction): void {
     this.#buffer.rewindTo(before);
     this.scope.relaxed = new Set(loose);
     this.#open = null;
@@ -124,7 +148,7 @@ export class BatchingSplitter extends ScriptSplitter {
   #rest(): ScriptPart | null {
     if (this.#open !== null) {
       this.#unfinishedLine = this.#open.line;
-      this.#rollback(this.#open);
+      this.#discard(this.#open);
     }
     // PRAGMAs that only preceded a rolled-back transaction are dropped.
     const isDone = this.#buffer.isEmpty || (this.#rolledBack && this.#buffer.onlyPragmas);

@@ -4,6 +4,7 @@ import { createInterface, type Interface } from 'node:readline';
 import { controlOf } from '../../../state-machine/interactive/control.ts';
 import { Fifo } from '../../../util/fifo.ts';
 import { ExitCode } from '../command.ts';
+import { MODULE_COMMANDS } from '../modules/commands.ts';
 import { notInTransaction, runSql } from './batch.ts';
 import { BatchingSplitter } from './batching-splitter.ts';
 import { Completer } from './complete.ts';
@@ -76,6 +77,7 @@ class Repl {
     const splitter = new BatchingSplitter();
     // A statement must not wait for later ones.
     splitter.scope.temp = null;
+    splitter.discardsOnRollback = true;
     splitter.passThrough = (sql) =>
       !this.#shell.connection.isAutocommit || controlOf(sql)?.verb === 'begin';
     return splitter;
@@ -131,7 +133,7 @@ class Repl {
           await this.#runSql(part, signal);
           if (kind === 'batch' || CHANGES_NAMES.test(text)) void this.#completer.refresh();
         } else {
-          if (this.#inTransaction && /^\.(read|import)\b/.test(text)) throw notInTransaction();
+          if (this.#inTransaction && escapesTransaction(text)) throw notInTransaction();
           if ((await runDotCommand(this.#shell, text, signal)) === 'quit') return true;
         }
       } catch (error) {
@@ -180,4 +182,10 @@ class Repl {
     }
     this.#readline.prompt();
   }
+}
+
+/** Whether ROLLBACK could not undo a dot command. */
+function escapesTransaction(line: string): boolean {
+  const [name] = /^\.\w*/.exec(line)!;
+  return name === '.read' || name === '.import' || name in MODULE_COMMANDS;
 }

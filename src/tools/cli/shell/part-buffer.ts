@@ -52,6 +52,12 @@ export class PartBuffer {
     for (const part of [...added, ...rest]) this.#parts.push(part);
   }
 
+  /** Puts the parts since the mark between two more. */
+  enclose({ count }: Mark, first: ScriptPart, last: ScriptPart): void {
+    this.#parts.splice(count, 0, first);
+    this.#parts.push(last);
+  }
+
   rewindTo({ count, length }: Mark): void {
     this.#parts.length = count;
     this.#length = length;
