@@ -50,6 +50,30 @@ test.each([
   expect(await second.client.queryValue('SELECT a FROM t')).toBe(1);
 });
 
+test("a process that lacks the owner's backup is a client, and leaves the takeover to others", async () => {
+  const backup = join(folder, 'backups');
+  const owner = await start({ backup });
+  const script = await start();
+  await script.client.execute('CREATE TABLE t (a)');
+  await owner.shutdown();
+  const alone = script.client.query('SELECT a FROM t', [], { timeoutMs: 1000 });
+  await expect(alone).rejects.toThrow();
+
+  // A rolling restart can change the other options.
+  const restarted = await start({ backup });
+  await start({ backup: { to: backup, interval: '2s' }, slowQueryMs: 5000 });
+  await restarted.shutdown();
+  await script.client.execute('INSERT INTO t VALUES (1)');
+  expect((await script.client.backups.flush()).index).toBeGreaterThan(0);
+});
+
+test('a process is refused if the owner would ignore its backup, sync or audit', async () => {
+  await start({ sync: 'os' });
+  const options = { backup: join(folder, 'backups'), sync: 'durable', audit: 'admin' } as const;
+  await expect(start({ ...options, log: 'error' })).rejects.toThrow('(backup, sync, audit)');
+  await start();
+});
+
 test('writes, transactions, locks and live queries continue through two takeovers', async () => {
   const [owner, second, third] = [await start(), await start(), await start()];
   const db = third.client;

@@ -20,6 +20,8 @@ import { storedKeys } from './encryption.ts';
 import { inheritOwner } from './file-owner.ts';
 import { lockFolder } from './lock.ts';
 import { MAX_CURRENT_MS } from './owner-lease.ts';
+import { differences, type OwnerOptions, ownerOptionsOf } from './owner-options.ts';
+import { ProcessLog } from './process-log.ts';
 import type { RunningNode } from './running-node.ts';
 import { readFileSync, writeFileSync } from './unhooked-fs.ts';
 
@@ -50,6 +52,7 @@ export interface OwnerAddress {
   readonly secret?: string | undefined;
   /** Identifies the node's encryption key. */
   readonly keyCheck?: string | undefined;
+  readonly options?: OwnerOptions | undefined;
 }
 
 /** The file may be of another format, or copied from another directory. */
@@ -76,7 +79,11 @@ export async function enterDirectory<Owner extends HasNode>(
   start: Start<Owner>,
 ): Promise<DirectoryAccess<Owner>> {
   if (config.storage === 'memory') return { owner: await start({}) };
-  const { id } = resolveNodeConfig(config);
+  const resolved = resolveNodeConfig(config);
+  const { id } = resolved;
+  const own = ownerOptionsOf(resolved);
+  // A process that leaves `sync` unset accepts the owner's choice.
+  const required = { ...own, sync: config.sync && own.sync };
   // Without its configuration, a member of a cluster could not be reached by the others.
   if (config.nodes === undefined && (readStored(config.dataDir)?.urls.length ?? 0) > 1) {
     const known = readAddress(config.dataDir);
@@ -85,7 +92,7 @@ export async function enterDirectory<Owner extends HasNode>(
     return { owner: null, address: known, socket: null };
   }
   const deadline = performance.now() + timeoutMs;
-  // The address may still be that of the previous owner, with its key.
+  // The address may still be that of the previous owner, with its key and options.
   const mismatchAt = Math.min(performance.now() + ANNOUNCE_MS, deadline);
   for (;;) {
     try {
@@ -95,13 +102,37 @@ export async function enterDirectory<Owner extends HasNode>(
       const address = readAddress(config.dataDir);
       // Two members that were given the same directory are a mistake.
       if (address !== null && config.nodes !== undefined && address.id !== id) throw error;
-      if (address !== null && performance.now() >= mismatchAt) matchingKey(address, config);
-      const socket = address && findKey(address, config) !== undefined && (await dial(address));
-      if (address && socket) return { owner: null, address, socket };
+      const ignored = differences(required, address?.options);
+      if (address !== null && performance.now() >= mismatchAt) {
+        matchingKey(address, config);
+        if (ignored.length > 0) throw ignoredOptions(config.dataDir, ignored);
+      }
+      const isMatch = address && ignored.length === 0 && findKey(address, config) !== undefined;
+      const socket = isMatch && (await dial(address));
+      if (address && socket) {
+        const lacks = differences(address.options, own);
+        if (lacks.length === 0) return { owner: null, address, socket };
+        socket.destroy();
+        new ProcessLog(resolved, {}).warn(
+          "this process will not take over the data directory, because it lacks options of the directory's owner",
+          { options: lacks.join(', ') },
+        );
+        return { owner: null, address, socket: null };
+      }
       if (performance.now() >= deadline) throw otherRelease(config.dataDir, error) ?? error;
     }
     await sleep(RETRY_MS);
   }
+}
+
+function ignoredOptions(dataDir: string, names: readonly string[]): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `another process runs the node of ${dataDir} with different options (${names.join(', ')}), so those of this process would have no effect`,
+    {
+      hint: 'nothing was changed; give all processes the same options, and to change these, stop all of them before you start the first',
+    },
+  );
 }
 
 function unprovenMember(dataDir: string): QuorliteError {
@@ -219,7 +250,8 @@ export function secretOf(address: OwnerAddress, config: DirectoryConfig): string
 }
 
 function announce(node: RunningNode, config: DirectoryConfig, secret?: string): void {
-  const { id, listen, nodes, encryptionKey, tls } = resolveNodeConfig(config);
+  const resolved = resolveNodeConfig(config);
+  const { id, listen, nodes, encryptionKey, tls } = resolved;
   const directory = findDirectoryId(config.dataDir);
   if (listen === null || directory === null) return;
   const isWildcard = listen.host === '0.0.0.0' || listen.host === '::';
@@ -236,6 +268,7 @@ function announce(node: RunningNode, config: DirectoryConfig, secret?: string): 
     urls: [node.url, ...nodes.filter((other) => other.id !== id).map(({ url }) => url)],
     secret,
     keyCheck: encryptionKey === null ? undefined : derived(encryptionKey, 'check'),
+    options: ownerOptionsOf(resolved),
   };
   const path = join(config.dataDir, ADDRESS_FILE);
   try {
