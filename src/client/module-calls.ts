@@ -38,6 +38,12 @@ export interface ModuleCalls {
   ): Promise<R>;
   /** Runs a read-only operation, with the same consistency options as a query. */
   read(call: ModuleCall, options?: ReadOptions): Promise<SqlValue[][]>;
+  /** Runs SQL that must see this client's earlier writes. */
+  query(
+    sql: string,
+    params: string[],
+    options?: ReadOptions,
+  ): Promise<readonly (readonly unknown[])[]>;
   /** Reads one result page of a list. It checks the names of its options, which the others leave to their callers. */
   list(
     operation: ModuleOperation,
@@ -110,6 +116,13 @@ export function createModuleCalls(
           if (result === null) reject(error);
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));
         });
+      }),
+    query: (sql, params, options) =>
+      new Promise((resolve, reject) => {
+        const query = { sql, params, ...freshness({ consistency: 'session' }) };
+        driver.query(query, callLimits(options), (error, result) =>
+          result === null ? reject(error) : resolve(result.rows),
+        );
       }),
     async list(operation, of, options) {
       checkOptions('a listing', options, [...LIST_OPTIONS, ...READ_OPTIONS]);

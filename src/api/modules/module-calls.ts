@@ -1,5 +1,6 @@
 /** Module reads, listings and writes for the HTTP routes. */
 
+import { checkFeedTables } from '../../client/modules/changes/tables.ts';
 import type { QueryResult } from '../../node/contract.ts';
 import type { JsonSchema, Shape } from '../../wire/json/shape.ts';
 import { jsonOf } from '../../wire/json/values.ts';
@@ -47,6 +48,16 @@ export function readModule(
     params,
     ...restartingTimeoutOf(call, timeoutQuery(call)),
   });
+}
+
+/** Rejects with `BAD_REQUEST` if the change feed omits one of these tables. */
+export function checkFollowed(call: Call<unknown>, tables: unknown): Promise<void> {
+  const timeout = restartingTimeoutOf(call, undefined);
+  return checkFeedTables(
+    tables,
+    async (sql, params) =>
+      (await readOnce(call, { sql, params, consistency: 'stale', ...timeout })).rows,
+  );
 }
 
 /** Responds with the field `list`, which has one object for each row. `fields` names the columns. */

@@ -6,6 +6,7 @@ import type { SqlInput } from '../../wire/value.ts';
 import { CALL_OPTIONS, checkOptions } from '../call-options.ts';
 import type { ModuleCalls } from '../module-calls.ts';
 import type { CallOptions } from '../statements.ts';
+import { checkFeedTables } from './changes/tables.ts';
 
 /** The configuration of a webhook. */
 export interface WebhookTarget {
@@ -122,11 +123,13 @@ export function updateParams(
   return [name, secret, overlapMs, position, maxBodyBytes, ...kind].map((one) => one ?? null);
 }
 
-export function createWebhooks({ write }: ModuleCalls): Webhooks {
+export function createWebhooks({ write, query }: ModuleCalls): Webhooks {
   return {
     async set(name, target, options) {
       checkOptions('a webhook', target, ['url', 'secret', 'tables', 'after']);
       checkOptions('webhooks.set', options, CALL_OPTIONS);
+      if (target.tables)
+        await checkFeedTables(target.tables, (sql, params) => query(sql, params, options));
       const { index } = await write(
         { operation: SET, params: targetParams(name, target) },
         options,

@@ -19,6 +19,14 @@ export function describeChanges(api: () => HttpCaller): void {
     expectProblem(await api().get(path), 501, 'NOT_SUPPORTED');
     await api().send('PATCH', '/v1/settings', { changeMs: 3_600_000 });
     onTestFinished(async () => void (await api().send('PATCH', '/v1/settings', { changeMs: 0 })));
+    await api().execute(`CREATE VIEW ${table}_view AS SELECT 1`);
+    expectProblem(await api().get(`${path}_view`), 400, 'BAD_REQUEST');
+    const hook = {
+      url: 'http://127.0.0.1:1',
+      secret: 'sixteen characters',
+      tables: [`${table}_view`],
+    };
+    expectProblem(await api().send('PUT', '/v1/webhooks/view', hook), 400, 'BAD_REQUEST');
     const events = sentEvents(await api().fetch(path));
     await events.next();
     const { index } = await api().execute(

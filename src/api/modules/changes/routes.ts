@@ -24,6 +24,7 @@ import {
   serveEvents,
 } from '../../server-sent-events.ts';
 import { yieldToEventLoop } from '../../time-slice.ts';
+import { checkFollowed } from '../module-calls.ts';
 import { eventPieces } from './json.ts';
 
 /** Every change repeats its column names, so a short result page may be long as JSON. The rest is read again. */
@@ -39,6 +40,7 @@ function streamChanges(call: Call): Promise<Response> {
     if (after?.includes('.')) await yieldToEventLoop();
     try {
       const rows = await confirmed(page(after, isFirst ? 0 : QUIET_MS), page, after);
+      if (isFirst) await checkFollowed(listening, tables);
       const { events, reached } = decodePage(rows, tables);
       const sent = await encodeEvents(call, events);
       after = afterId(sent.length < events.length ? sent.at(-1)!.id! : reached);

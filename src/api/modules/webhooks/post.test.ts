@@ -121,3 +121,14 @@ test('invalid changes are rejected and leave the webhook as it was', async () =>
   await expect(db.webhooks.update('other')).rejects.toMatchObject({ code: 'NOT_FOUND' });
   expect(await db.webhooks.list()).toEqual(before);
 });
+
+test('a webhook or a feed cannot follow a view or a virtual table', async () => {
+  const [db, { target }] = await started();
+  await db.batch('CREATE VIRTUAL TABLE words USING fts5(v); CREATE VIEW v AS SELECT * FROM t');
+  for (const name of ['WORDS', 'v']) {
+    const tables = ['t', 'later', name];
+    await expect(db.webhooks.set('x', { ...target, tables })).rejects.toThrow('feed omits');
+    await expect(db.changes({ tables }).next()).rejects.toThrow('feed omits');
+  }
+  expect(await db.webhooks.list()).toHaveLength(1);
+});

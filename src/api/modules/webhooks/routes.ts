@@ -20,7 +20,7 @@ import {
   timeoutQuery,
 } from '../../responses.ts';
 import { type AnyRoute, route } from '../../route.ts';
-import { change, listSchema } from '../module-calls.ts';
+import { change, checkFollowed, listSchema } from '../module-calls.ts';
 
 const id = text('Event id to resume after');
 const index = integer('Log index to resume after; 0 for all retained changes');
@@ -113,7 +113,10 @@ export const webhookRoutes: readonly AnyRoute[] = [
     method: 'PUT',
     summary: 'Create or update a webhook that posts the change feed to a URL',
     body: target,
-    handle: (call) => run(call, SET, targetParams(call.path['name']!, call.body)),
+    async handle(call) {
+      await checkFollowed(call, call.body.tables);
+      return run(call, SET, targetParams(call.path['name']!, call.body));
+    },
   }),
   route({
     ...ONE,

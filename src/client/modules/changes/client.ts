@@ -10,6 +10,7 @@ import { POLL_MARGIN_MS } from '../retry-wait.ts';
 import { subscriptionPages } from '../subscription-pages.ts';
 import type { ChangeFeed } from './contract.ts';
 import { follow } from './listen.ts';
+import { checkFeedTables } from './tables.ts';
 
 export type * from './contract.ts';
 
@@ -37,7 +38,10 @@ export function createChanges(
       },
     });
     // Requested immediately, so that the feed starts at this call even if the loop begins later.
-    const first = page(from, 0);
+    const first = Promise.all([
+      page(from, 0),
+      checkFeedTables(tables, (sql, params) => calls.query(sql, params, { signal })),
+    ]).then(([rows]) => rows);
     first.catch(() => {});
     return follow({ ...options, page, clock, integers }, from, first);
   };
