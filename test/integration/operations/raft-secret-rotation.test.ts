@@ -124,15 +124,16 @@ test('a client certificate from the old secret stops working on an open connecti
   const config = { storage: 'memory', log: silentLogger, listen: '127.0.0.1:0', tls } as const;
   const node = await startNode({ ...config, ...ADDED });
   onTestFinished(() => node.shutdown());
-  const [before, after] = [await fetchWith(OLD, NEW), await fetchWith(NEW, OLD)];
-  async function isServed(send: typeof fetch): Promise<boolean> {
-    const response = await send(`${node.url}/v1/cluster`).catch(() => null);
-    await response?.text();
-    return response?.ok === true;
+  function client(secret: string, secretAlternate: string) {
+    const db = connect(node.url, { tls: { auto: true, secret, secretAlternate } });
+    onTestFinished(() => db.close());
+    return db;
   }
-  expect([await isServed(before), await isServed(after)]).toEqual([true, true]);
+  const [before, after] = [client(OLD, NEW), client(NEW, OLD)];
+  for (const db of [before, after]) await db.query('SELECT 1');
   await node.reload({ ...config, ...REMOVED });
-  expect([await isServed(before), await isServed(after)]).toEqual([false, true]);
+  await expect(before.query('SELECT 1', [], { timeoutMs: 2000 })).rejects.toThrow();
+  await after.query('SELECT 1');
 });
 
 test('a reload neither removes secretRaft, nor accepts an alternate without it', async () => {
