@@ -2,6 +2,7 @@
  * Measures the overhead of request metrics on one in-memory node. The same calls run unmetered,
  * metered by the embedded client, and metered by an endpoint. The cost is the median difference
  * within a round. A full WebSocket request is timed for scale.
+ * The last line compares an embedded point read with and without the statement totals.
  *
  *     npm run build && node bench/monitoring.mjs [--rounds 100]
  */
@@ -62,5 +63,28 @@ for (const [name, load] of Object.entries(LOADS)) {
     `${name}: embedded ${cost('embedded', 'uncounted')}, WebSocket ${cost('endpoint', 'webSocket')}, noise ${cost('again', 'uncounted')}\n`,
   );
 }
+
+// The node caches its totals with each SQL string, so the two sides use different strings.
+const { monitor } = node.service.inside.options;
+const totals = monitor.statements;
+const SIDES = [
+  { statements: totals, sql: 'SELECT n AS a FROM t WHERE id = ?' },
+  { statements: undefined, sql: 'SELECT n AS b FROM t WHERE id = ?' },
+];
+const pairs = [];
+for (let round = -WARM_ROUNDS; round < 10 * Number(rounds); round++) {
+  const pair = [];
+  for (const side of round % 2 ? [0, 1] : [1, 0]) {
+    const { statements, sql } = SIDES[side];
+    monitor.statements = statements;
+    pair[side] = await nanoseconds(node.client, (db) => db.query(sql, [1], STALE));
+  }
+  if (round >= 0) pairs.push(pair);
+}
+const added = median(pairs.map(([counted, uncounted]) => counted - uncounted));
+const whole = median(pairs.map(([, uncounted]) => uncounted));
+process.stdout.write(
+  `statement totals: ${added.toFixed(0)} of ${whole.toFixed(0)} ns (${((100 * added) / whole).toFixed(1)} %)\n`,
+);
 await clients.webSocket.close();
 await node.shutdown();

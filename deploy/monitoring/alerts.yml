@@ -66,7 +66,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The p99 latency of {{ $labels.operation }} in {{ $labels.job }} is {{ $value | humanizeDuration }}'
-          description: Run quorlite top to see slow queries and their plans.
+          description: Run quorlite top to see the costliest statements and their plans.
+
+      - alert: QuorliteWritersQueued
+        expr: avg_over_time(sum by (job) (quorlite_write_lock_waiters)[5m:]) > 10
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'On average, {{ $value | humanize }} writers of {{ $labels.job }} wait for the write lock'
+          description: Run quorlite statements to see the current holder, and quorlite top for the transactions that hold it longest.
+
+      - alert: QuorliteEventLoopBlocked
+        expr: rate(quorlite_event_loop_delay_seconds_sum[5m]) > 0.25
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The event loop of {{ $labels.instance }} is blocked for {{ $value | humanizePercentage }} of the time'
+          description: Move synchronous work of the application to a worker thread, or give the process more CPU.
 
       - alert: QuorliteSyncsSlow
         expr: histogram_quantile(0.99, rate(quorlite_sync_duration_seconds_bucket[5m])) > 0.1

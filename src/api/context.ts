@@ -7,7 +7,7 @@ import type { Reloaded } from '../config/reload.ts';
 import type { NodeService, ReadClient } from '../node/contract.ts';
 import type { Monitor } from '../node/metrics/monitor.ts';
 import type { Claim } from '../node/pools.ts';
-import type { SlowQuery } from '../node/reports/slow-queries.ts';
+import type { SlowQuery } from '../node/reports/totals/contract.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { Outcome } from '../util/error.ts';
 import type { Shares } from '../util/shares.ts';
@@ -34,7 +34,7 @@ export type ConsoleSource = () => Promise<ConsoleFiles | null>;
 
 /** Operator functions of a node that runs in a server process. */
 export interface Operations {
-  slowQueries(): Promise<readonly SlowQuery[]>;
+  slowQueries(ofCluster: boolean): Promise<{ readonly queries: readonly SlowQuery[] }>;
   reload(): Promise<Reloaded>;
 }
 

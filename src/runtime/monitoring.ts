@@ -4,10 +4,12 @@
  */
 import { configError } from '../config/config-error.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
-import type { NodeService } from '../node/contract.ts';
+import type { Metric, NodeService } from '../node/contract.ts';
 import { Monitor, sample } from '../node/metrics/monitor.ts';
 import type { StatementHooks } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
+import { backlogs } from '../state-machine/modules/topics/groups.ts';
+import { topics } from '../state-machine/modules/topics/state.ts';
 import { VERSION } from './version.ts';
 
 export function openMonitor(
@@ -66,6 +68,27 @@ export function monitoredServices(
       '1 if this node is ready to serve requests, otherwise 0',
       Number(service.readiness().ok),
     ),
+    ...backlogMetrics(service),
   ]);
   return { service, embedded: monitor.tracing?.service(counted, 'embedded', undefined) ?? counted };
+}
+
+/** They have no labels, because a token that reads metrics may not be allowed to see the names of groups. */
+function backlogMetrics({ inside }: NodeService): Metric[] {
+  if (inside === undefined) return [];
+  const { modules, elapsed } = inside.replica.stateMachine.main;
+  const records = modules?.recordsIfAny(topics);
+  const events = records ? backlogs(records, elapsed) : [];
+  return [
+    sample(
+      'quorlite_consumer_backlog_events',
+      'Events that consumer groups have not acknowledged, summed over the groups',
+      events.reduce((sum, one) => sum + one, 0),
+    ),
+    sample(
+      'quorlite_consumer_largest_backlog_events',
+      'Unacknowledged events of the consumer group that has the most',
+      Math.max(0, ...events),
+    ),
+  ];
 }

@@ -9,7 +9,18 @@ test.each([
   ],
   ["INSERT INTO t VALUES (x'ff', 0xAB), (1_000, .5),\n(?3, $a)", 'INSERT INTO t VALUES (?, …)'],
   ["SELECT /* ' */ 'a''--' -- '\n AS é1", 'SELECT ? AS é1'],
+  [
+    'SELECT a FROM t WHERE a in (?) OR b IN (-1, 2)',
+    'SELECT a FROM t WHERE a in (?, …) OR b IN (?, …)',
+  ],
+  ['VALUES (null, f(1), 2), (3, f(4), TRUE)', 'VALUES (?, f(?), ?)'],
 ])('%s', (sql, shape) => expect(shapeOf(sql, true)).toBe(shape));
+
+test('rows that are cut off do not change the shape', () => {
+  const sql = `INSERT INTO t VALUES ${"(1, 'a'), ".repeat(20)}`;
+  for (let length = 40; length < 60; length++)
+    expect(shapeOf(sql, true, length)).toBe('INSERT INTO t VALUES (?, …)');
+});
 
 test('no value or comment leaks, wherever the SQL is truncated', async () => {
   const unit = fc.constantFrom(

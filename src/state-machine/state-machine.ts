@@ -198,6 +198,7 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
       state.commit(index, hasSchemaChanged);
       state.isApplying = false;
       this.#noteApplied(state, index);
+      if (admission.runs > 0) this.options.monitor?.statements?.applied(admission, state.record.id);
     }
 
     // 5. Outcomes and settings.

@@ -48,8 +48,11 @@ describe.skipIf(!INSTALLED)(
       expect(await db.queryColumn('SELECT n FROM totals')).toEqual([7]);
       await shows('No long statements are running');
 
+      await shows('INSERT INTO totals VALUES (?)');
+
       await served.kill(3);
       await shows('The list is incomplete for node 3');
+      await shows('Node 3 has not reported its totals');
       expect(served.complaints).toEqual([]);
     });
   },

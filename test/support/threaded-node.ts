@@ -1,5 +1,6 @@
 /** A node in this process, from the sources, with real threads. */
 import type { NodeConfig } from '../../src/config/node-config.ts';
+import type { Platform } from '../../src/platform/contract.ts';
 import type { ReaderThreads } from '../../src/platform/reader-threads.ts';
 import { createWebSocketDialer } from '../../src/runtime/node/links.ts';
 import { listenNode } from '../../src/runtime/node/server.ts';
@@ -12,11 +13,12 @@ import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 export async function startThreaded(
   threads: ReaderThreads,
   config: NodeConfig = {},
+  platform: Platform = createNodePlatform(),
 ): Promise<RunningNode> {
   const node = await runNode(
     { listen: '127.0.0.1:0', storage: 'memory', log: 'silent', ...config },
     {
-      platform: createNodePlatform(),
+      platform,
       threads,
       loadApiServers: () => import('../../src/runtime/servers/api-servers.ts'),
       createDialer: createWebSocketDialer,

@@ -1,6 +1,5 @@
 /**
- * `GET /v1/slow-queries` and `POST /v1/config/reload`. Both apply only to the node that receives
- * them.
+ * `GET /v1/slow-queries` and `POST /v1/config/reload`, which only servers have.
  */
 import { QuorliteError } from '../../util/error.ts';
 import type { Call, Operations } from '../context.ts';
@@ -9,17 +8,24 @@ import { type AnyRoute, route } from '../route.ts';
 
 const TEXT = { type: 'string' } as const;
 const INTEGER = { type: 'integer' } as const;
+const NUMBER = { type: 'number' } as const;
 const NAMES = { type: 'array', items: TEXT } as const;
 const SLOW_QUERIES = arraySchema([], {
+  node: INTEGER,
   database: TEXT,
   databaseId: INTEGER,
   shape: TEXT,
   plan: TEXT,
   count: INTEGER,
-  linkCount: INTEGER,
-  totalMs: INTEGER,
-  maxMs: INTEGER,
+  totalMs: NUMBER,
+  maxMs: NUMBER,
+  waitMs: NUMBER,
+  lockMs: NUMBER,
+  rows: INTEGER,
+  scans: { type: 'boolean' },
   lastAt: INTEGER,
+  slowCount: INTEGER,
+  lastSlowAt: INTEGER,
 });
 
 async function respond(
@@ -39,10 +45,17 @@ export const operationsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/slow-queries',
-    summary: 'List the slow queries of this node with their query plans',
+    summary: 'List the costliest statement shapes of this node with their totals and plans',
     access: 'admin',
-    response: responseSchema('SlowQueries', [], { queries: SLOW_QUERIES }),
-    handle: (call) => respond(call, async (node) => ({ queries: await node.slowQueries() })),
+    query: {
+      view: 'Set to "cluster" for the shapes of all members, each with its worst `node`. `missing` lists the members that reported none',
+    },
+    response: responseSchema('SlowQueries', [], {
+      queries: SLOW_QUERIES,
+      missing: { type: 'array', items: INTEGER },
+    }),
+    handle: (call) =>
+      respond(call, (node) => node.slowQueries(call.query?.get('view') === 'cluster')),
   }),
   route({
     method: 'POST',

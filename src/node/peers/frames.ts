@@ -68,7 +68,7 @@ export type PeerRequest =
   | { readonly op: 'compact'; readonly index: LogIndex | null; readonly database: number }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
   | { readonly op: 'spool'; readonly request: SpoolRequest }
-  | { readonly op: 'statements'; readonly cancel?: string | undefined }
+  | { readonly op: 'statements'; readonly cancel?: string | undefined; readonly totals?: true }
   | { readonly op: 'status' };
 
 /** The fields of a relayed write that its command lacks. */

@@ -380,9 +380,16 @@ export class PeerTraffic {
       case 'spool':
         reply(null, this.#node.backups?.readSpool?.(request.request));
         return;
-      case 'statements':
-        reply(null, this.#node.statements.handle(request));
+      case 'statements': {
+        const totals = request.totals && this.#node.options.monitor?.statements;
+        if (totals)
+          totals.list().then(
+            (queries) => reply(null, { queries }),
+            () => reply(null, {}),
+          );
+        else reply(null, this.#node.statements.handle(request));
         return;
+      }
       case 'status':
         reply(null, this.#node.status());
     }

@@ -23,6 +23,8 @@ const HELP: { readonly [name: string]: string } = {
   clock_skew_ms:
     'On the leader, the largest difference between its clock and that of a voter; 0 within a second',
   log_date_ahead_ms: 'How far the date of the last log entry is ahead of the clock of this node',
+  write_lock_waiters:
+    'Writes and transactions that wait for a write lock whose holder runs on this node',
   writes_pending: 'Writes that are accepted but not completed',
   reads_pending: 'Reads waiting for a leader or a log index',
   read_lease_held: '1 while this node holds a read lease',

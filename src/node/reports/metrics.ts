@@ -55,6 +55,7 @@ function queueNumbers(node: Node): Numbers {
   const { slots, threads, streams } = reads;
   return {
     writes_pending: proposals.pending,
+    write_lock_waiters: lockWaiters(node),
     reads_pending: reads.pending,
     read_lease_held: Number(leases.own.readIndex(raft) !== null),
     read_lease_reads_total: leases.own.reads,
@@ -71,6 +72,12 @@ function queueNumbers(node: Node): Numbers {
     reader_thread_crashes_total: threads?.crashes ?? 0,
     streams_open: streams.size,
   };
+}
+
+/** Only the node that runs a lock's holder reports its queue. */
+function lockWaiters({ replica, localTransactions }: Node): number {
+  const running = [...(replica.proposals.gate?.running() ?? []), ...localTransactions.running()];
+  return running.reduce((sum, { waitingWriters = 0 }) => sum + waitingWriters, 0);
 }
 
 function storageNumbers({ options, disk, peering: company }: Node): Numbers {

@@ -1,10 +1,10 @@
 /**
  * A wrapper around `NodeService` that logs statements and explains errors, for all protocols and
- * the embedded client. By default it logs only slow statements (`slowQueryMs`), without their SQL,
- * which may be sensitive.
+ * the embedded client. On servers it reports latencies to the statement totals, which have the slow query log. Other
+ * runtimes log the statements whose latency reaches `slowQueryMs`, without their SQL, which may be sensitive.
  */
 
-import type { LogFields, Logger } from '../../platform/logger.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { SchemaSource } from '../../state-machine/contract.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
@@ -14,16 +14,21 @@ import { mapErrors } from '../../wire/stream/constraint-trailer.ts';
 import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../contract.ts';
 import { reportedName } from '../in-database.ts';
 import { explain } from './explain.ts';
+import type { LockTimeouts } from './lock-timeouts.ts';
 import { withHelp } from './metric-help.ts';
 import { type LoggedStatement, shorten, statementOf } from './statement-text.ts';
+import type { StatementTotals } from './totals/statement-totals.ts';
+
+/** A read with a lower latency has not waited, and costs the totals nothing here. */
+const MIN_WAIT_MS = 1;
 
 /** Callbacks for monitoring. */
 export interface StatementHooks {
   wrote?(request: WriteRequest, ms: number, outcome: CommandOutcome): void;
   /** Null for a stream. */
   read?(request: QueryRequest | null, ms: number, error: QuorliteError | null): void;
-  /** Replaces the default log line for a slow statement. */
-  slow?(what: LoggedStatement | WriteRequest, fields: LogFields): void;
+  readonly totals?: Pick<StatementTotals, 'waitedToRead' | 'waitedToWrite'>;
+  readonly timeouts?: LockTimeouts;
 }
 
 export interface StatementLogOptions extends StatementHooks {
@@ -32,7 +37,7 @@ export interface StatementLogOptions extends StatementHooks {
   readonly settings: {
     /** Log every statement, with its SQL. */
     readonly logStatements: boolean;
-    /** A statement that takes at least this long is logged as a warning. */
+    /** Without `totals`, a statement that takes at least this long is logged as a warning. */
     readonly slowQueryMs: number;
   };
   /** Used if the service has no clock. */
@@ -47,18 +52,22 @@ export interface StatementLogOptions extends StatementHooks {
  * const service = withStatementLog(openNode(options), { logger, settings, monotonicMs });
  */
 export function withStatementLog(service: NodeService, options: StatementLogOptions): NodeService {
-  const { logger, settings, wrote, read } = options;
+  const { logger, settings, wrote, read, totals, timeouts } = options;
   const now = service.now?.bind(service) ?? options.monotonicMs;
 
+  function isSlow(ms: number): boolean {
+    return totals === undefined && ms >= settings.slowQueryMs;
+  }
+
   function shouldLog(ms: number): boolean {
-    return ms >= settings.slowQueryMs || settings.logStatements;
+    return isSlow(ms) || settings.logStatements;
   }
 
   function log(
     ms: number,
     error: QuorliteError | null,
     what: LoggedStatement | WriteRequest,
-    slow: boolean = ms >= settings.slowQueryMs,
+    slow: boolean = isSlow(ms),
   ): void {
     const { logStatements } = settings;
     const statement = 'operation' in what ? statementOf(what, logStatements, callName) : what;
@@ -66,9 +75,8 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     const sql = logStatements && statement.sql ? shorten(statement.sql) : undefined;
     const database = reportedName(service.inside?.replica.stateMachine, what.database);
     const fields = { op: statement.op, database, ms: Math.round(ms), code: error?.code, sql };
-    if (!slow) logger.info('statement', fields);
-    else if (options.slow) options.slow(what, fields);
-    else logger.warn('slow query', fields);
+    if (slow) logger.warn('slow query', fields);
+    else logger.info('statement', fields);
   }
 
   return {
@@ -90,8 +98,11 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         const ms = now() - begun;
         const error = failureOf(outcome);
         wrote?.(request, ms, outcome);
+        totals?.waitedToWrite(request, ms, begun + ms, outcome);
         if (shouldLog(ms)) log(ms, error, request);
         if (error === null) done(outcome);
+        else if (timeouts && !outcome.ok && error.code === 'TIMEOUT')
+          timeouts.explain(request, error, (explained) => done({ ...outcome, error: explained }));
         else explainOutcome(service, request.database, outcome, done);
       });
     },
@@ -100,6 +111,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.query(request, (error, result) => {
         const ms = now() - begun;
         read?.(request, ms, error);
+        if (ms >= MIN_WAIT_MS && !request.call) totals?.waitedToRead(request, ms, error, false);
         if (error === null && !shouldLog(ms)) return done(null, result);
         const isCached = request.call && request.sql === 'query.cached';
         const sql = isCached ? String((request.params as unknown[] | undefined)?.[0]) : request.sql;
@@ -116,6 +128,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.stream(request, (error, stream) => {
         const ms = now() - begun;
         read?.(null, ms, error);
+        if (ms >= MIN_WAIT_MS) totals?.waitedToRead(request, ms, error, true);
         if (shouldLog(ms))
           log(ms, error, { op: 'stream', sql: request.sql, database: request.database });
         explainError(service, request.database, error, (explained) =>

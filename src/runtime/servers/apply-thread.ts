@@ -51,7 +51,9 @@ export async function openApplier(
     if (!('statement' in work) || work.opening !== null) pages.switchTo(snapshot);
     try {
       const result =
-        'statement' in work ? runInView(work) : applyWork(engine, FEATURES, pages, work, progress);
+        'statement' in work
+          ? runInView(work)
+          : applyWork(engine, FEATURES, pages, work, progress, performance);
       send({ op: 'applied', result }, [result.outcomes.buffer as ArrayBuffer]);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);

@@ -9,6 +9,7 @@ import {
   type ServerOffline,
 } from '../../features/devices/servers/open-offline.ts';
 import { openSharedDevice } from '../../features/devices/servers/shared-device.ts';
+import type { Probes } from '../../node/metrics/monitor.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import type { ObserverService, ObserverStorage } from '../../observer/contract.ts';
@@ -30,6 +31,7 @@ export interface ObserverParts extends AvailableEngines {
   readonly platform: Platform;
   readonly logger: Logger;
   readonly guard: EventGuard;
+  readonly monitor?: Probes | undefined;
   readonly storage: ObserverStorage & { readonly folder?: FileFolder | undefined };
   readonly offline?: boolean | undefined;
   readonly shared?: boolean | 'partial' | undefined;
@@ -65,6 +67,7 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
     openThreads: threadPoolOver(threads),
     openApplyThread: applyThreadOver(threads),
     user: parts.user,
+    monitor: parts.monitor,
   };
   const core = parts.shared ? openSharedDevice(options, driver) : openObserver(options);
   guard.stopWith((error) => core.internals.fail(error));

@@ -1,13 +1,15 @@
 /**
- * Operational features of the server runtimes: the slow query log, configuration reload, and disk
+ * Operational features of the server runtimes: statement totals, configuration reload, and disk
  * and process metrics.
  */
 import type { Operations } from '../../api/context.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric, NodeService } from '../../node/contract.ts';
 import { type Monitor, sample } from '../../node/metrics/monitor.ts';
-import { SlowQueries } from '../../node/reports/slow-queries.ts';
-import type { StatementHooks } from '../../node/reports/statement-log.ts';
+import { Node } from '../../node/node.ts';
+import { LockTimeouts } from '../../node/reports/lock-timeouts.ts';
+import { queriesOfMembers } from '../../node/reports/totals/of-members.ts';
+import { StatementTotals } from '../../node/reports/totals/statement-totals.ts';
 import type { Platform } from '../../platform/contract.ts';
 import { loggedService } from '../logging.ts';
 import { monitoredServices } from '../monitoring.ts';
@@ -32,31 +34,43 @@ export function setUpOperations(
   parts: OperationsOptions,
 ): ReturnType<typeof monitoredServices> & { readonly operations: Operations } {
   const { resolved, platform, logger, monitor, reloader } = parts;
-  let slowQueries: SlowQueries | undefined;
-  let slowCount = 0;
-  const slow: StatementHooks['slow'] = (what, fields) => {
-    slowCount++;
-    slowQueries ??= new SlowQueries(core, platform, logger);
-    slowQueries.note(what, fields).catch(() => logger.warn('slow query', fields));
-  };
+  const totals = new StatementTotals(core, { platform, logger, settings: resolved });
+  const timeouts = new LockTimeouts(core);
+  monitor.statements = totals;
   monitor.collect(() => [
-    sample('quorlite_slow_queries_total', 'Statements that took slowQueryMs or longer', slowCount),
+    sample(
+      'quorlite_slow_queries_total',
+      'Statements that ran, and transactions that blocked other writers, for slowQueryMs or longer',
+      totals.slowCount,
+    ),
     sample(
       'quorlite_log_lines_dropped_total',
       'Log lines that could not be written',
       logger.dropped,
     ),
+    ...(core.inside
+      ? monitor.loopDelays.samples(
+          'quorlite_event_loop_delay_seconds',
+          'Time by which a blocked event loop delayed each tick of the node',
+        )
+      : []),
     ...reloader.metrics(),
     ...ifSupported(processMetrics),
     ...(resolved.storage === 'file' ? diskMetrics(resolved.dataDir) : []),
   ]);
   const services = monitoredServices(monitor, (hooks) =>
-    loggedService(core, parts, { ...hooks, slow }),
+    loggedService(core, parts, { ...hooks, totals, timeouts }),
   );
   return {
     ...services,
     operations: {
-      slowQueries: async () => slowQueries?.list() ?? [],
+      async slowQueries(ofCluster) {
+        const queries = await totals.list();
+        const { inside } = core;
+        return ofCluster && inside instanceof Node
+          ? queriesOfMembers(inside, queries)
+          : { queries };
+      },
       reload: () => reloader.reload(),
     },
   };

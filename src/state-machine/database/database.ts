@@ -324,6 +324,7 @@ export class Database {
 
   #vacuum(admission: AdmittedEntry): void {
     this.context.defersEarly = false;
+    const startedAt = this.context.slicer.workedMs;
     const hasRun = runVacuum({
       admission,
       context: this.context,
@@ -335,6 +336,7 @@ export class Database {
       endCommand: () => this.#endCommand(),
       failureOf: (error) => this.#failureOf(0, error),
     });
+    if (hasRun) this.#noteTime(admission, 0, startedAt);
     if (hasRun) this.#schemaChange = admission.outcomes[0]!.ok ? 'retained' : 'attempted';
   }
 
@@ -358,6 +360,7 @@ export class Database {
     if (calls > 0) this.context.modules().restart();
     for (let ordinal = 0; ordinal < count; ordinal++) {
       if (verdicts[ordinal] !== Verdict.run) continue;
+      const startedAt = this.context.slicer.workedMs;
       const hasCalls = calls > 0 && admission.hasCalls(starts[ordinal]!);
       if (hasCalls) {
         // Module operations run first. They return no outcome if the command's SQL must follow.
@@ -370,8 +373,16 @@ export class Database {
       } else {
         outcomes[ordinal] = yield* this.#runWithRetries(ordinal, null);
       }
-      if (this.context.slicer.due()) yield;
+      if (this.#noteTime(admission, ordinal, startedAt)) yield;
     }
+  }
+
+  /** Records a command's running time, with the clock reading that its slice needs anyway. Returns whether to yield. */
+  #noteTime({ runMs }: AdmittedEntry, ordinal: number, startedAt: number): boolean {
+    const { slicer } = this.context;
+    const isDue = slicer.due();
+    if (runMs) runMs[ordinal] = slicer.workedMs - startedAt;
+    return isDue;
   }
 
   #mayAttemptShort({ starts, ends }: AdmittedEntry, ordinal: number): boolean {

@@ -32,8 +32,10 @@ export function applyWork(
   store: PageStore,
   work: EntryWork,
   progress?: ProgressListener,
+  clock?: Pick<ApplyScheduler, 'now'>,
 ): EntryResult {
-  const database = openDatabase(engine, features, store, work, new TimeSlicer(null), progress);
+  const slicer = new TimeSlicer(null, clock);
+  const database = openDatabase(engine, features, store, work, slicer, progress);
   try {
     return runToCompletion(runWork(database, work));
   } finally {
@@ -144,6 +146,7 @@ function* runWork(database: Database, work: EntryWork): Sliced<EntryResult> {
   database.context.capture?.drain((block) => blocks.push({ ...block, items: block.items.slice() }));
   return {
     outcomes: encode(entry),
+    runMs: entry.runMs,
     changedTables: database.tables.changedIn(work.index),
     note: database.tables.note,
     schemaChanged,
@@ -157,7 +160,15 @@ function entryOf({ bytes, forecast: { verdicts }, ...columns }: EntryWork): Admi
   const input = new ByteReader(bytes, ENTRY_HEADER_BYTES);
   const header = readBatchHeader(input);
   const outcomes: CommandOutcome[] = [];
-  return { ...columns, input, header, outcomes, verdicts, hasCalls: (at) => hasCalls(bytes, at) };
+  return {
+    ...columns,
+    input,
+    header,
+    outcomes,
+    runMs: [],
+    verdicts,
+    hasCalls: (at) => hasCalls(bytes, at),
+  };
 }
 
 function encode({ count, verdicts, outcomes }: AdmittedEntry): Uint8Array {

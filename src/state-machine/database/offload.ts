@@ -40,6 +40,7 @@ export interface EntryWork
 export interface EntryResult {
   /** Outcomes of the commands that ran, in order, as `writeOutcome` writes them. */
   readonly outcomes: Uint8Array;
+  readonly runMs?: AdmittedEntry['runMs'];
   readonly changedTables: readonly string[];
   /** See `TableMarks.note`. */
   readonly note: string;
@@ -147,6 +148,7 @@ function* commit(
     if (verdict === Verdict.run)
       entry.outcomes[ordinal] = { ...(yield* slicer.steps(readLongOutcome(input))), index };
   }
+  if (entry.runMs) Object.assign(entry.runMs, result.runMs);
   const succeeded = (ordinal: number): boolean => entry.outcomes[ordinal]!.ok;
   if (![...forecast.answers.keys()].every(succeeded)) yield* runModules(context, entry, succeeded);
   for (const [account, steps] of result.charges ?? []) context.charge?.(account, steps);

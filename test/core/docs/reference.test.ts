@@ -37,8 +37,8 @@ function firstColumn(text: string): string[] {
   });
 }
 
-/** Options of calls that are named like limits. */
-const OPTIONS = ['maxIndex', 'maxEntries', 'maxBytes', 'maxLagMs', 'maxHoldMs'];
+/** Options of calls and fields of results that are named like limits. */
+const OPTIONS = ['maxIndex', 'maxEntries', 'maxBytes', 'maxLagMs', 'maxHoldMs', 'maxMs'];
 
 describe('tables', () => {
   const marked = documents().flatMap((file) => {

@@ -7,11 +7,11 @@ import { DRIVER, type Driver } from '../../../src/client/driver.ts';
 import { connect } from '../../../src/exports/index.ts';
 import type { LogFields } from '../../../src/platform/logger.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
-import { slowQueries } from '../../../src/tools/cli/doctor/member.ts';
 import { LIMIT_MINIMUMS } from '../../../src/wire/databases.ts';
 import { UNTRUSTED_LIMITS } from '../../../src/wire/limit-presets.ts';
 import { PageCommitWriter } from '../../../src/wire/page-commit-writer.ts';
 import { SECRET } from '../../support/access.ts';
+import { runHere } from '../../support/cli.ts';
 import { collect, expectCode, join } from '../../support/conformance/client-support.ts';
 import { replayAtLevel } from '../../support/old-log.ts';
 import { testThreads } from '../../support/reader-threads.ts';
@@ -207,15 +207,24 @@ test.for([false, true])(
   },
 );
 
-test('log lines and the doctor name the database, until it is deleted', async () => {
+test('log lines and top name the database, until it is deleted', async () => {
   await admin.databases.create('named', { limits: { writeSteps: 1000 } });
   logged.length = 0;
   await expectCode(admin.database('named').execute(`CREATE TABLE t AS ${SLOW}`), 'SQL_TIMEOUT');
   for (const event of ['long write finished', 'slow query'])
-    await expect.poll(() => logged.find(([one]) => one === event)?.[1]['database']).toBe('named');
-  const { queries } = await http('GET', '/v1/slow-queries');
-  const slow = (queries as { database: string }[]).filter(({ database }) => database === 'named');
-  expect(slowQueries({ slow: slow as never, skewMs: 0, url: '' })![1]).toContain('named');
+    await expect
+      .poll(() => logged.filter(([one]) => one === event).map(([, fields]) => fields['database']))
+      .toContain('named');
+  const { stdout } = await runHere([
+    'top',
+    node.url,
+    '--token',
+    SECRET,
+    '--interval',
+    '100',
+    '--json',
+  ]);
+  expect(stdout).toContain('"database":"named"');
   await admin.databases.delete('named');
   expect(JSON.stringify(await http('GET', '/v1/slow-queries'))).not.toContain('named');
 }, 60_000);

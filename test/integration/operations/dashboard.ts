@@ -116,6 +116,13 @@ function rows(): { readonly [title: string]: readonly (Stat | Graph)[] } {
       graph('Latency, median', 's', quantile(0.5, 'request', 'operation'), '{{operation}}'),
       graph('Latency, p99', 's', quantile(0.99, 'request', 'operation'), '{{operation}}'),
       graph('Slow queries', 'reqps', rate('slow_queries_total', 'instance')),
+      graph('Writers waiting for the lock', 'short', of('write_lock_waiters')),
+      graph(
+        'Largest consumer backlog',
+        'short',
+        `${of('consumer_largest_backlog_events')} and ${leads}`,
+      ),
+      graph('Event loop blocked', 'percentunit', rate('event_loop_delay_seconds_sum', 'instance')),
     ],
     Replication: [
       graph('Log sync latency, p99', 's', quantile(0.99, 'sync', 'instance')),

@@ -27,17 +27,16 @@ test('slow reads and writes are logged with shape and plan, and without values',
   ).toBe('SEARCH people USING INDEX by_city (city=?)\nSCAN people');
   // The first statement is truncated inside a quoted string, which must not invert the quoting of
   // the second.
-  await db.txn([{ sql: `SELECT '${'private'.repeat(2000)}'` }, { sql: "VALUES ('private')" }]);
+  await db.txn([{ sql: `SELECT '${'private'.repeat(30_000)}'` }, { sql: "VALUES ('private')" }]);
   await planOf('SELECT ?');
   expect(node!.output).not.toContain('private');
 
   expect(await metric(node!.url, 'slow_queries_total')).toBe(4);
-  const kept = await eventually(async () => {
-    await Promise.all(Array.from({ length: 200 }, (_, i) => db.query(`SELECT 1 AS column${i}`)));
-    const text = await (await fetch(`${node!.url}/v1/slow-queries`)).text();
-    return text.includes('people') ? null : JSON.parse(text).queries;
-  });
-  expect(kept).toHaveLength(100);
+  // More shapes than a node keeps.
+  for (let i = 0; i < 1200; i += 200)
+    await Promise.all(Array.from({ length: 200 }, (_, j) => db.query(`SELECT 1 AS c${i + j}`)));
+  const text = await (await fetch(`${node!.url}/v1/slow-queries`)).text();
+  expect(JSON.parse(text).queries).toHaveLength(100);
 });
 
 describe.skipIf(process.platform !== 'linux').each(['node', 'deno', 'bun'] as const)(

@@ -3,9 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { collect } from '../../../src/backup/async-helpers.ts';
 import type { Client } from '../../../src/client/contract.ts';
 import { handleOver } from '../../../src/client/interactive/handle.ts';
-import { SlowQueries } from '../../../src/node/reports/slow-queries.ts';
-import { silentLogger } from '../../../src/platform/logger.ts';
-import { lag, slowQueries } from '../../../src/tools/cli/doctor/member.ts';
+import { lag } from '../../../src/tools/cli/doctor/member.ts';
 import { createAskedApi } from '../../support/api-by-path.ts';
 import {
   keepDriving,
@@ -194,23 +192,6 @@ describe('an export', { timeout: 120_000 }, () => {
       await expect(collect(rest)).rejects.toMatchObject({ code: 'LEADER_CHANGED' });
     },
   );
-});
-
-test('the doctor suggests no index for a read that only a link has delayed', async () => {
-  const { cluster, server, follower, pass, slowDown } = await setUp();
-  const { service, process } = cluster.opened(follower);
-  const slow = new SlowQueries(service, process.platform, silentLogger);
-  async function advice(): Promise<string> {
-    await slow.note({ op: 'query', sql: 'SELECT * FROM t' }, { ms: 3000 });
-    const skewMs = process.platform.clock.wallMs() - Date.now();
-    return slowQueries({ slow: slow.list(), skewMs, url: '' })![2];
-  }
-  slowDown(process.name, 40);
-  await server.execute('INSERT INTO t VALUES (?)', [new Uint8Array(500_000)]);
-  await pass(3000);
-  expect(await advice()).toContain('link');
-  await pass(15_000);
-  expect(await advice()).toContain('index');
 });
 
 test("the doctor blames the link for a follower's lag only if that is a bottleneck", async () => {

@@ -58,8 +58,8 @@ export class StatementTotals implements StatementProbe, ShapeOwner {
   readonly #options: TotalsOptions;
   readonly #plans: Plans;
   readonly #byShape = new Map<string, ShapeTotals>();
-  /** The shapes of SQL that has compiled. */
-  readonly #shapes = new Map<string, string>();
+  /** SQL that has compiled, with its shape and the totals that it was last counted in. */
+  readonly #bySql = new Map<string, { readonly shape: string; totals?: ShapeTotals }>();
   #cachedLength = 0;
   readonly #runs = new Sampler();
   readonly #waits = new Sampler();
@@ -81,7 +81,11 @@ export class StatementTotals implements StatementProbe, ShapeOwner {
   // Running time.
 
   tallyOf(database: DatabaseId, sql: string, isCompiled: boolean): ShapeTotals {
-    return this.#totalsOf(database, [sql], isCompiled);
+    const known = this.#bySql.get(sql);
+    if (known?.totals?.database === database && !known.totals.isDropped) return known.totals;
+    const totals = this.#findTotals(database, [sql], isCompiled);
+    if (known) known.totals = totals;
+    return totals;
   }
 
   applied(entry: AdmittedEntry, database: DatabaseId): void {
@@ -189,6 +193,11 @@ export class StatementTotals implements StatementProbe, ShapeOwner {
   // The shapes.
 
   #totalsOf(database: DatabaseId, texts: readonly string[], isCompiled: boolean): ShapeTotals {
+    if (texts.length === 1) return this.tallyOf(database, texts[0]!, isCompiled);
+    return this.#findTotals(database, texts, isCompiled);
+  }
+
+  #findTotals(database: DatabaseId, texts: readonly string[], isCompiled: boolean): ShapeTotals {
     const byShape = new Map(texts.map((sql) => [this.#shapeOf(sql, isCompiled), sql]));
     const shape = shorten([...byShape.keys()].join('; '));
     const key = `${database} ${shape}`;
@@ -206,16 +215,16 @@ export class StatementTotals implements StatementProbe, ShapeOwner {
   }
 
   #shapeOf(sql: string, isCompiled: boolean): string {
-    const known = this.#shapes.get(sql);
-    if (known !== undefined) return known;
+    const known = this.#bySql.get(sql);
+    if (known !== undefined) return known.shape;
     // D1's dialect compiles strings in double quotes.
     const shape = shapeOf(sql, isCompiled && !hasD1Marker(sql), SHAPED_LENGTH);
     if (!isCompiled || sql.length > SHAPED_LENGTH) return shape;
     if (this.#cachedLength > CACHED_LENGTH) {
-      this.#shapes.clear();
+      this.#bySql.clear();
       this.#cachedLength = 0;
     }
-    this.#shapes.set(sql, shape);
+    this.#bySql.set(sql, { shape });
     this.#cachedLength += Math.max(sql.length, ENTRY_LENGTH);
     return shape;
   }
@@ -238,7 +247,7 @@ export class StatementTotals implements StatementProbe, ShapeOwner {
     const database = this.#nameOf(totals);
     const fields = { op, database, ms: Math.round(ms), code, shape: totals.shape };
     this.slowCount++;
-    Promise.resolve(totals)
+    void Promise.resolve(totals)
       .then((one) => this.#plans.of(one))
       .catch(() => '')
       .then((plan) => logger.warn('slow query', { ...fields, plan: plan || undefined }));

@@ -1,11 +1,12 @@
 /**
  * `quorlite doctor URL` checks for one member: reachability, peer connections, lag, disk, encryption, clock,
- * certificate, configuration reloads, dropped log lines and slow queries.
+ * certificate, configuration reloads, dropped log lines, and the cluster's worst statement and lock holder.
  */
 
 import { formatBytes } from '../../../config/units.ts';
 import { describeLink } from '../../../flow/contract.ts';
 import type { MemberStatus } from '../../../node/contract.ts';
+import { isCostlyScan, type SlowQuery } from '../../../node/reports/totals/contract.ts';
 import type { QuorliteError } from '../../../util/error.ts';
 import { describeEncryption } from '../encryption-report.ts';
 import { quantileMs, total } from '../survey/scrape.ts';
@@ -17,6 +18,7 @@ import {
   type Survey,
   type SurveyedMember,
   viewsOf,
+  worstStatements,
 } from '../survey/survey.ts';
 import { type Finding, finding } from './finding.ts';
 
@@ -28,7 +30,7 @@ const SLOW_SYNC = { ms: 100, among: 100 };
 const STALLED_MS = 5000;
 const LOW_DISK = { share: 0.1, bytes: 64 * 1024 * 1024 };
 const CERTIFICATE_DAYS = 14;
-/** Older slow queries are not reported. */
+/** Older statements are not reported. */
 const SLOW_WITHIN_MS = 3_600_000;
 
 type Problem = readonly [status: 'warn' | 'fail', detail: string, fix: string];
@@ -49,6 +51,7 @@ const CHECKS: readonly Check[] = [
   reload,
   log,
   slowQueries,
+  lockHolders,
 ];
 
 /** Returns one finding per problem, or a single `ok`. */
@@ -276,29 +279,45 @@ function log({ samples }: NodeView): Problem | null {
     : null;
 }
 
-export function slowQueries({
-  slow,
-  skewMs,
-  url,
-}: Pick<NodeView, 'slow' | 'skewMs' | 'url'>): Problem | null {
-  const recent = slow.filter(({ lastAt }) => lastAt > Date.now() + (skewMs ?? 0) - SLOW_WITHIN_MS);
-  const worst = recent.find(({ count, linkCount }) => count !== linkCount) ?? recent[0];
+/** The cluster's worst statement that ran or held the lock recently and `matches`, if this is its node. */
+function worstHere(
+  { status, skewMs }: NodeView,
+  cluster: Survey,
+  matches: (query: SlowQuery, since: number) => boolean,
+): SlowQuery | null {
+  const since = Date.now() + (skewMs ?? 0) - SLOW_WITHIN_MS;
+  const worst = worstStatements(cluster).find((query) => matches(query, since));
+  return worst?.node === status.node ? worst : null;
+}
+
+function describeQuery(what: string, { database, shape }: SlowQuery, figures: string): string {
+  const where = database === undefined ? '' : ` in the database ${database}`;
+  return `${what}${where}, ${figures}: ${shape.slice(0, 200)}`;
+}
+
+function slowQueries(view: NodeView, cluster: Survey): Problem | null {
+  const worst = worstHere(view, cluster, (query, since) =>
+    isCostlyScan(query) ? query.lastAt > since : query.lockMs === 0 && query.lastSlowAt > since,
+  );
   if (!worst) return null;
-  const where = worst.database === undefined ? '' : ` in the database ${worst.database}`;
-  const detail = `slow query${where}, ${worst.count} × up to ${worst.maxMs} ms: ${worst.shape.slice(0, 200)}`;
-  if (worst.count === worst.linkCount)
-    return [
-      'warn',
-      detail,
-      `a link between nodes was slow at the time: quorlite cluster status ${url}`,
-    ];
+  const { count, totalMs, maxMs, scans } = worst;
+  const figures = `${count} × up to ${Math.round(maxMs)} ms, ${Math.round(totalMs)} ms in total`;
   return [
     'warn',
-    detail,
-    /^\s*SCAN (?!sqlite_(schema|master)\b|CONSTANT ROW|\d+ CONSTANT ROWS|\d+-ROW VALUES)/m.test(
-      worst.plan,
-    )
-      ? `its query plan has a SCAN, which an index may avoid: quorlite top ${url}`
-      : `to see the load and the disk sync times: quorlite top ${url}`,
+    describeQuery('slow query', worst, figures),
+    scans
+      ? `its query plan has a SCAN, which an index may avoid: quorlite top ${view.url}`
+      : `to see its plan and the load: quorlite top ${view.url}`,
+  ];
+}
+
+function lockHolders(view: NodeView, cluster: Survey): Problem | null {
+  const worst = worstHere(view, cluster, (one, since) => one.lockMs > 0 && one.lastSlowAt > since);
+  if (!worst) return null;
+  const figures = `${worst.count} × for ${Math.round(worst.lockMs)} ms in total`;
+  return [
+    'warn',
+    describeQuery('a transaction made other writers wait', worst, figures),
+    'commit sooner, and await nothing else while it is open',
   ];
 }

@@ -1,6 +1,10 @@
 /** Discovers a cluster's members and collects each one's view. Needs no leader. */
 import type { ClusterStatus, Health, MemberStatus } from '../../../node/contract.ts';
-import type { SlowQuery } from '../../../node/reports/slow-queries.ts';
+import {
+  currentForm,
+  type SlowQuery,
+  worstOfNodes,
+} from '../../../node/reports/totals/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { NodeRequest } from './node-request.ts';
 import { parseScrape, type Sample, total } from './scrape.ts';
@@ -19,7 +23,7 @@ export interface NodeView {
   readonly at: number;
   /** How far its clock is ahead of this machine's at least; negative if behind. */
   readonly skewMs: number | null;
-  /** Also empty if the token, release or runtime does not expose slow queries. */
+  /** Also empty if the token, release or runtime does not expose statement totals. */
   readonly slow: readonly SlowQuery[];
 }
 
@@ -100,6 +104,13 @@ export function viewsOf(members: readonly SurveyedMember[]): NodeView[] {
   return members.map(({ view }) => view).filter(isView);
 }
 
+/** The statement shapes of all members, worst first. */
+export function worstStatements({ members }: Survey): ReturnType<typeof worstOfNodes> {
+  return worstOfNodes(
+    viewsOf(members).map(({ status, slow }) => ({ node: status.node, queries: slow })),
+  );
+}
+
 function isStarting({ members, waiting }: ClusterStatus): boolean {
   return members.length <= 1 && waiting !== '';
 }
@@ -114,7 +125,7 @@ async function viewOf(request: NodeRequest, url: string): Promise<NodeView> {
     await new Promise((resolve) => setTimeout(resolve, WAKE.pollMs));
     status = await json<ClusterStatus>('/v1/cluster');
   }
-  const [health, { queries: slow }] = await Promise.all([
+  const [health, { queries }] = await Promise.all([
     json<Health>('/readyz'),
     json<{ queries: SlowQuery[] }>('/v1/slow-queries').catch(() => ({ queries: [] })),
   ]);
@@ -122,5 +133,6 @@ async function viewOf(request: NodeRequest, url: string): Promise<NodeView> {
   const samples = parseScrape(await request(url, '/metrics'));
   const time = total(samples, 'time_seconds');
   const skewMs = time && time * 1000 - Math.min(Math.max(time * 1000, sent), Date.now());
+  const slow = queries.map(currentForm);
   return { url, status, health, version, inWorker, samples, at: performance.now(), skewMs, slow };
 }

@@ -1,7 +1,13 @@
 /** Computes the statistics of `quorlite top` from two surveys of a cluster. Null means unknown. */
-import type { SlowQuery } from '../../../node/reports/slow-queries.ts';
+import type { SlowQuery } from '../../../node/reports/totals/contract.ts';
 import { quantileMs, rates, type Sample, total } from '../survey/scrape.ts';
-import { isView, type Survey, type SurveyedMember, viewsOf } from '../survey/survey.ts';
+import {
+  isView,
+  type Survey,
+  type SurveyedMember,
+  viewsOf,
+  worstStatements,
+} from '../survey/survey.ts';
 
 export interface Load {
   readonly requestsPerSecond: number | null;
@@ -38,7 +44,7 @@ export interface ClusterStats {
   readonly nodes: readonly NodeStats[];
   /** Busiest first. */
   readonly operations: readonly OperationStats[];
-  /** Sorted by total time, descending. */
+  /** The totals of each statement shape on its worst node, worst first. */
   readonly slow: readonly (SlowQuery & { readonly node: number })[];
 }
 
@@ -52,9 +58,7 @@ export function computeStats(before: Survey, now: Survey): ClusterStats {
     index,
     nodes: now.members.map((one, i) => nodeStats(one, perSecond[i]!)),
     operations: operationStats(perSecond.flat()),
-    slow: viewsOf(now.members)
-      .flatMap(({ slow, status }) => slow.map((query) => ({ ...query, node: status.node })))
-      .sort((a, b) => b.totalMs - a.totalMs),
+    slow: worstStatements(now),
   };
 }
 

@@ -25,7 +25,10 @@ const NODES = [
   ...rightAligned('sync', 'lag', 'cpu', 'memory', 'free'),
 ];
 const OPERATIONS = ['protocol', 'operation', ...LOAD, 'errors'];
-const QUERIES = [...rightAligned('node', 'runs', 'mean', 'max'), 'slow query, plan'];
+const QUERIES = [
+  ...rightAligned('node', 'calls', 'running', 'mean', 'waiting', 'lock', 'rows'),
+  'statement, plan',
+];
 
 const INTERVAL_MS = 1000;
 /** Limits how long a hung node delays a refresh. */
@@ -54,7 +57,7 @@ export const topCommand: Definition = {
       defaultText: 'until you press q on a terminal, otherwise 1',
     },
   },
-  details: `${URL_DETAILS}\nSlow queries are shown only with admin rights. With --json, each refresh prints one line.`,
+  details: `${URL_DETAILS}\nStatements are shown only with admin rights, worst first. With --json, each refresh prints one line.`,
   examples: ['quorlite top', 'quorlite top http://10.0.0.1:4001 --count 60 --json'],
   run: top,
 };
@@ -165,7 +168,9 @@ function queryRows({
   database,
   count,
   totalMs,
-  maxMs,
+  waitMs,
+  lockMs,
+  rows,
   shape,
   plan,
 }: ClusterStats['slow'][number]): string[][] {
@@ -174,11 +179,11 @@ function queryRows({
     [
       String(node),
       String(count),
-      short(totalMs / count),
-      short(maxMs),
+      ...[totalMs, count ? totalMs / count : null, waitMs, lockMs].map(short),
+      String(rows),
       database ? `[${database}] ${shape}` : shape,
     ],
-    ...steps.map((step) => ['', '', '', '', `  ${step}`]),
+    ...steps.map((step) => [...QUERIES.slice(1).map(() => ''), `  ${step}`]),
   ];
 }
 
