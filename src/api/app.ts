@@ -70,7 +70,6 @@ export interface ApiOptions {
    */
   readonly routed?: boolean | undefined;
   readonly signals?: ApiContext['signals'];
-  readonly isEncrypted?: ApiContext['isEncrypted'];
   /** Served beside `ROUTES`, and absent from the OpenAPI document. */
   readonly extraRoutes?: readonly AnyRoute[] | undefined;
   /** Serves the client protocol over HTTP. */
@@ -269,7 +268,6 @@ function createContext(options: ApiOptions): ApiContext {
     gate,
     about,
     signals: options.signals,
-    isEncrypted: options.isEncrypted,
     console: options.console,
     stream: options.stream,
     client: options.client,

@@ -66,8 +66,6 @@ export interface ApiContext {
   readonly linkBase: string;
   /** Devices wait on the runtime's WebSocket `/v1/sync/signal`, so pulls return immediately. */
   readonly signals: boolean | undefined;
-  /** Whether the node encrypts the data that it stores. */
-  readonly isEncrypted: boolean | undefined;
   readonly about: About;
   readonly console: ConsoleSource | undefined;
   /** Serves the client protocol over HTTP. */

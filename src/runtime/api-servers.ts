@@ -88,7 +88,6 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
     basePath: parts.basePath,
     routed: parts.routed,
     signals: parts.signals,
-    isEncrypted: resolved.encryptionKey !== null,
     extraRoutes: parts.signIn?.routes,
     stream,
     client: (guarded) => createEmbeddedClient(guarded, { platform }),
