@@ -31,7 +31,10 @@ export const consistencyShape: Shape<Consistency> = {
 const indexShape = integer('Wait until this node has applied this log index');
 
 type FreshnessFields = Partial<
-  Omit<ExportRequest, keyof Deadline | 'client' | 'owner' | 'inTurnOf' | 'runsSqlIn'>
+  Omit<
+    ExportRequest,
+    keyof Deadline | 'client' | 'owner' | 'inTurnOf' | 'runsSqlIn' | 'readsNothing'
+  >
 >;
 
 /** The consistency options of an export, which `call` frames carry as JSON. */

@@ -15,6 +15,7 @@ import {
   FLAG_LOCK_ONLY,
   FLAG_SHORT_WAIT,
   FLAG_WORKING,
+  LOCK_LEASE_MS,
   State,
   type Step,
   stepResponseOf,
@@ -27,7 +28,9 @@ import { statementsOf } from './results.ts';
 /** The leader frees an abandoned lock by itself. */
 const RELEASE: CallLimits = { signal: undefined, timeoutMs: 1000 };
 /** Keep-alives per idle limit. */
-const KEEP_ALIVES = 4;
+const KEEP_ALIVES = { ordinary: 4, exclusive: 10 } as const;
+/** The share of the idle limit for which a keep-alive vouches. The rest allows for clock drift, and for a last `confirm`. */
+const TRUSTED_SHARE = 0.7;
 const RETRY_MS = [10, 500] as const;
 /** Refusals that pass. The programs that use a drop-in driver have no retry loop of their own. */
 const PASSING: readonly ErrorCode[] = [
@@ -55,6 +58,12 @@ export interface HeldLock {
   readonly isExclusive: boolean;
   /** Asked for each keep-alive. See `FLAG_WORKING`. */
   isWorking: () => boolean;
+  /** For how much longer an exclusive lock is known to be held. The leader grants it to no other client in that time. */
+  readonly heldMs: number;
+  /** Called when a keep-alive has extended `heldMs`, and before the lock is released. */
+  onHeldMs: () => void;
+  /** Sends a keep-alive now. It resolves when that has succeeded or failed. */
+  confirm(timeoutMs: number): Promise<void>;
   /** Continues on another client of the same database, with the same credentials. */
   moveTo(client: Client): void;
   /** Does not wait. It does nothing after a commit. */
@@ -150,11 +159,17 @@ class Lock implements HeldLock {
   index: LogIndex = 0;
   isExclusive = false;
   isWorking = (): boolean => false;
+  onHeldMs = (): void => {};
   /** False once it is released, committed or known to be lost. */
   #isHeld = true;
   #driver: Driver;
   readonly #id: string;
   #ticket = 0;
+  /** A release could overtake the retry of that commit. */
+  #isCommitting = false;
+  #trustedMs = 0;
+  /** When the newest request was sent that the leader has answered as the holder's. */
+  #confirmedAt = 0;
 
   constructor(driver: Driver, id?: string) {
     this.#driver = driver;
@@ -162,6 +177,7 @@ class Lock implements HeldLock {
   }
 
   async acquire(flags: number, limits: CallLimits): Promise<this> {
+    this.#confirmedAt = this.#driver.monotonicMs();
     const outcome = await this.#send(STEP_CODE, 'immediate', limits, { flags });
     if (!outcome.ok) {
       // The request may still be in the queue.
@@ -174,23 +190,43 @@ class Lock implements HeldLock {
     this.index = outcome.index;
     const { maxIdleMs, isExclusive } = decodeLockGrant(results);
     this.isExclusive = isExclusive;
-    if (maxIdleMs > 0) this.#keepAlive(Math.ceil(maxIdleMs / KEEP_ALIVES)).catch(() => {});
+    this.#trustedMs = TRUSTED_SHARE * Math.min(maxIdleMs, LOCK_LEASE_MS);
+    if (maxIdleMs > 0) this.#keepAlive(maxIdleMs).catch(() => {});
     return this;
   }
 
+  get heldMs(): number {
+    if (!this.#isHeld) return 0;
+    return Math.max(0, this.#confirmedAt + this.#trustedMs - this.#driver.monotonicMs());
+  }
+
   /** Rejects when the client closes. Most locks end before the first pause, which is cheaper to finish than to abort. */
-  async #keepAlive(intervalMs: number): Promise<void> {
+  async #keepAlive(maxIdleMs: number): Promise<void> {
+    const count = this.isExclusive ? KEEP_ALIVES.exclusive : KEEP_ALIVES.ordinary;
     for (;;) {
-      await this.#driver.pause(intervalMs, undefined);
+      await this.#driver.pause(Math.ceil(maxIdleMs / count), undefined);
       if (!this.#isHeld) return;
-      const flags = FLAG_KEEP_ALIVE | (this.isWorking() ? FLAG_WORKING : 0);
-      const fields = { flags, statement: encodeStatement('SELECT 1', undefined) };
-      const limits = { signal: undefined, timeoutMs: intervalMs * KEEP_ALIVES };
       // On a slow link, the next one is due before this one has its response.
-      void this.#send(STEP_CODE, 'statement', limits, fields).then((outcome) => {
-        if (outcome.ok && stepResponseOf(statementsOf(outcome.result)).state === State.ended)
-          this.#isHeld = false;
-      });
+      this.confirm(maxIdleMs).catch(() => {});
+    }
+  }
+
+  async confirm(timeoutMs: number): Promise<void> {
+    if (!this.#isHeld) return;
+    const flags = FLAG_KEEP_ALIVE | (this.isWorking() ? FLAG_WORKING : 0);
+    const fields = { flags, statement: encodeStatement('SELECT 1', undefined) };
+    const limits = { signal: undefined, timeoutMs };
+    const sentAt = this.#driver.monotonicMs();
+    const outcome = await this.#send(STEP_CODE, 'statement', limits, fields);
+    if (!outcome.ok || !this.#isHeld) return;
+    if (stepResponseOf(statementsOf(outcome.result)).state !== State.ended) {
+      this.#confirmedAt = Math.max(this.#confirmedAt, sentAt);
+      this.onHeldMs();
+    } else if (!this.isExclusive) {
+      this.#isHeld = false;
+    } else if (!this.#isCommitting) {
+      // The leader passes a revoked lock on as soon as its holder has stopped relying on it.
+      this.release();
     }
   }
 
@@ -201,6 +237,7 @@ class Lock implements HeldLock {
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
+    this.onHeldMs();
     void this.#send(STEP_CODE, 'rollback', RELEASE);
   }
 
@@ -213,7 +250,9 @@ class Lock implements HeldLock {
     const exclusive = (this.isExclusive ? FLAG_EXCLUSIVE : 0) | (keepsLock ? FLAG_KEEP_LOCK : 0);
     const flags = isUnlocked ? FLAG_SHORT_WAIT : exclusive;
     // Keep-alives continue while a large operation is in transit.
+    this.#isCommitting = true;
     const outcome = await this.#send(COMMIT_CODE, 'commit', limits, { operation, flags });
+    this.#isCommitting = false;
     if (outcome.ok) {
       this.#isHeld &&= keepsLock;
       return { index: outcome.index };

@@ -88,6 +88,8 @@ export interface FreshRequest extends Deadline {
   readonly inTurnOf?: DatabaseId | undefined;
   /** For `whenFresh`: the caller runs SQL in this database, so it also waits while that is held. */
   readonly runsSqlIn?: DatabaseId | undefined;
+  /** For `whenFresh`: the caller only needs a quorum's confirmation of the leader, and waits for no entry to be applied. */
+  readonly readsNothing?: boolean | undefined;
 }
 
 /** How long to wait for the name of a database. For a remote caller, a node that is catching up asks the leader. */

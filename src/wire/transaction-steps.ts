@@ -176,6 +176,12 @@ export function carriedOperation(bytes: Uint8Array): Uint8Array {
   return (bytes[0] === COMMIT_CODE && decodeStep(bytes).operation) || bytes;
 }
 
+/**
+ * The longest idle limit of an exclusive lock, and that of any lock that a new leader has restored. Its holder relies on
+ * the lock for less than this after a keep-alive.
+ */
+export const LOCK_LEASE_MS = 5000;
+
 /** How long the transaction of a begin with these flags may be idle. */
 export function idleLimitMs(flags: number, transactionIdleMs: number): number {
   return flags & FLAG_DISTANT ? 2 * transactionIdleMs : transactionIdleMs;

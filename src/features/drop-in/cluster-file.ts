@@ -41,6 +41,10 @@ export interface WriteLock {
   readonly isExclusive: boolean;
   /** Includes every write that precedes the lock. */
   readonly snapshot: Snapshot;
+  /** Whether an exclusive lock is known to be held, without a message. */
+  isHeld?(): boolean;
+  /** Asks the leader briefly, so that `isHeld` becomes true again if it can. */
+  confirm?(): Task<void>;
   /** Does not wait. It does nothing after a commit. */
   release(): void;
 }

@@ -124,10 +124,9 @@ export class ConnectedFile {
     try {
       return yield* this.queue.replicate(this.cluster.commit(operation, lock, keepsLock));
     } catch (error) {
-      if (!isKept || (isClusterError(error) && error.code === 'LOCK_LOST')) {
-        lock?.release();
-        holdings.lock = null;
-      }
+      if (!isKept || (isClusterError(error) && error.code === 'LOCK_LOST')) lock?.release();
+      // A kept lock stays when it is lost, so that the later statements fail too.
+      if (!isKept) holdings.lock = null;
       throw error;
     }
   }

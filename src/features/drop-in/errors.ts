@@ -66,6 +66,16 @@ export function notReplicable(what: string, alternative: string): SqliteFailure 
   return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
 }
 
+/** For an exclusive lock that the application has asked for. */
+export function lockLost(isKept: boolean): QuorliteError {
+  const remedy = isKept ? 'close the connection' : 'roll the transaction back';
+  const message = 'the exclusive lock was lost, or the cluster did not confirm it in time';
+  return new QuorliteError('LOCK_LOST', message, {
+    outcome: 'not-applied',
+    hint: `stop the work that it guards, because another program may get it, and ${remedy}`,
+  });
+}
+
 /** For the loss of an exclusive lock that the driver has taken by itself, to repeat a long transaction. */
 export function lockExpired({ message, outcome }: QuorliteError): QuorliteError {
   return new QuorliteError('CONFLICT', message.replace('exclusive', 'write'), {

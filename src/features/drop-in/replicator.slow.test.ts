@@ -456,8 +456,9 @@ describe.each([
       BEGIN; INSERT INTO t (v) VALUES (2); ROLLBACK; BEGIN; INSERT INTO t (v) VALUES (3); COMMIT; VACUUM`);
       expect([file.locks, await isLocked()]).toEqual([1, true]);
       file.loseLock();
-      await expect(db.exec('INSERT INTO t (v) VALUES (4)')).rejects.toMatchObject(LOST);
-      await db.exec('INSERT INTO t (v) VALUES (5); PRAGMA locking_mode = NORMAL');
+      for (let attempt = 0; attempt < 2; attempt++)
+        await expect(db.exec('INSERT INTO t (v) VALUES (4)')).rejects.toMatchObject(LOST);
+      await db.exec('PRAGMA locking_mode = NORMAL; INSERT INTO t (v) VALUES (5)');
       await node.client.execute('INSERT INTO t (v) VALUES (6)');
       expect(await stored()).toEqual([1, 3, 5, 6]);
     });

@@ -16,6 +16,7 @@ import {
   databaseLocked,
   isClusterError,
   lockExpired,
+  lockLost,
   needsPages,
   notReplicable,
 } from './errors.ts';
@@ -125,6 +126,27 @@ export class Replicator implements TransactionOwner {
   /** Shows the newest known schemas to the compiler. */
   beforeCompile(): void {
     for (const file of this.files) if (file.pinned === null) this.#show(file, file.cluster.latest);
+  }
+
+  /** Whether every exclusive lock that the application has asked for is known to be held. */
+  get holdsLocks(): boolean {
+    for (const file of this.files) if (this.#mayLackLock(file)) return false;
+    return true;
+  }
+
+  #mayLackLock({ lock, pragmas }: ConnectedFile): boolean {
+    if (!lock?.isExclusive) return false;
+    return (this.#isExclusive || pragmas.keepsLock) && lock.isHeld?.() === false;
+  }
+
+  /** Throws unless the leader confirms those locks. The lock is then given up, so that it throws every time. */
+  *confirmLocks(): Task<void> {
+    for (const file of this.files) {
+      if (this.#mayLackLock(file)) yield* file.lock!.confirm!();
+      if (!this.#mayLackLock(file)) continue;
+      file.lock!.release();
+      throw lockLost(file.pragmas.keepsLock);
+    }
   }
 
   /** Takes the snapshots for a read, if that needs no waiting. */
@@ -291,6 +313,7 @@ export class Replicator implements TransactionOwner {
   /** Lets SQLite's own extensions write to any table of the main database, in the open transaction. */
   *expectUnknownWrites(): Task<void> {
     const file = this.files[0]!;
+    yield* this.confirmLocks();
     if (!file.pages.isReadOnly) yield* this.#becomeWriter(file);
     yield* this.read();
     (this.transaction as PageTransaction).expectUnknownWrites(file);
@@ -300,6 +323,7 @@ export class Replicator implements TransactionOwner {
   *snapshot(schema: string): Task<Snapshot | null> {
     const file = this.files.find((one) => foldCase(one.schema) === foldCase(schema));
     if (file === undefined) return null;
+    yield* this.confirmLocks();
     yield* this.read();
     this.transaction?.forbidReplay();
     const snapshot = file.pages.isDirty || this.local.isWriting(schema) ? null : file.pinned;
@@ -521,6 +545,7 @@ export class Replicator implements TransactionOwner {
     const isExclusive = this.files.some(({ lock }) => lock?.isExclusive);
     this.#setWorking(true);
     try {
+      yield* this.confirmLocks();
       yield* transaction.commit(this.#sendPart, !this.isImplicit);
       return true;
     } catch (error) {

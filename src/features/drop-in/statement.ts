@@ -91,6 +91,7 @@ export class DriverStatement implements Statement, Cursor {
   start(values: readonly BoundValue[]): void {
     const wasInTransaction = this.#writesInTransaction;
     try {
+      if (this.#mayLackLock) runBlocking(this.#owner.replicator!.confirmLocks());
       if (!this.#tryStart(values)) runBlocking(this.#start(values));
     } catch (error) {
       throw this.#failed(error, wasInTransaction);
@@ -104,10 +105,17 @@ export class DriverStatement implements Statement, Cursor {
   async #startAsync(values: readonly BoundValue[]): Promise<void> {
     const wasInTransaction = this.#writesInTransaction;
     try {
+      if (this.#mayLackLock) await runAsync(this.#owner.replicator!.confirmLocks());
       if (!this.#tryStart(values)) await runAsync(this.#start(values));
     } catch (error) {
       throw this.#failed(error, wasInTransaction);
     }
+  }
+
+  /** ROLLBACK needs no lock. COMMIT checks it later, so that its failure ends the transaction. */
+  get #mayLackLock(): boolean {
+    const { kind } = this.#compiled;
+    return this.#owner.replicator?.holdsLocks === false && kind !== 'rollback' && kind !== 'commit';
   }
 
   get #writesInTransaction(): boolean {
@@ -261,6 +269,8 @@ export class DriverStatement implements Statement, Cursor {
     if (this.#state === 'closed') return this.#nextBuffered(bigints);
     const { statement } = this.#compiled;
     try {
+      if (!this.#isDrained && this.#mayLackLock)
+        runBlocking(this.#owner.replicator!.confirmLocks());
       if (this.#state === 'afterRow' && !statement.step()) {
         this.#close();
         return undefined;

@@ -79,6 +79,8 @@ interface Waiting extends Payer {
   awaitsIndexCheck: boolean;
   /** Its read index may leave out the entries of other databases. */
   readonly skipsOtherDatabases: boolean;
+  /** See `FreshRequest`. */
+  readonly readsNothing: boolean;
   readonly since: number;
   deadline: number;
   /** The timeout that restarts while a long entry is applied or transferred, or 0. */
@@ -341,6 +343,7 @@ export class ReadGate {
       runsSqlIn,
       awaitsIndexCheck: false,
       skipsOtherDatabases: isSql && mayWaitLong,
+      readsNothing: request.readsNothing === true,
       since,
       deadline: since + Math.min(request.timeoutMs, maxWaitMs),
       restartMs: mayWaitLong ? restartMs(request) : 0,
@@ -484,7 +487,7 @@ export class ReadGate {
   #whenApplied(waiting: Waiting, index: LogIndex): void {
     if (!waiting.pass) return;
     const { applyWaiters } = this.#deps;
-    const needed = Math.max(index, waiting.minIndex);
+    const needed = waiting.readsNothing ? 0 : Math.max(index, waiting.minIndex);
     if (needed > applyWaiters.applied) {
       waiting.withdraw?.();
       waiting.withdraw = applyWaiters.wait(needed, () => this.#whenApplied(waiting, needed));

@@ -23,6 +23,7 @@ import {
   FLAG_PIPELINED,
   FLAG_WORKING,
   isLockOnly,
+  LOCK_LEASE_MS,
   type Step,
   transactionEnded,
 } from '../../wire/transaction-steps.ts';
@@ -51,7 +52,7 @@ import { keyOf, ownerOf } from './holder-keys.ts';
 import { type Host, isLoneObject } from './host.ts';
 import { forgetLock, lockRecords } from './lock-records.ts';
 import { Reports } from './reports.ts';
-import { outcomeOf, snapshotTooOld } from './transitions.ts';
+import { outcomeOf, revocationOf, snapshotTooOld } from './transitions.ts';
 
 /** Interval for checking transaction timeouts. */
 const CHECK_MS = 100;
@@ -96,6 +97,8 @@ export class TransactionGate implements WriteGate {
   #sliceStart: number | null = null;
   /** Whether the records of earlier leaders may have a lock that is not restored yet. */
   #mayLackLocks: boolean;
+  /** Until then, a driver may rely on an exclusive lock that a transaction took before its record was applied here. */
+  #leasesEndAt = -Infinity;
   /** Set before a leadership transfer. `parked` are the steps of the transactions that wait for the next leader. */
   #pause: { readonly since: number; until: number; readonly parked: PendingWrite[] } | null = null;
   #isClosed = false;
@@ -119,7 +122,11 @@ export class TransactionGate implements WriteGate {
       this.#suspects.add(database);
       database.long.add(write);
     });
-    this.#reports = new Reports(host, (holder, why) => this.#executor.end(holder, why));
+    this.#reports = new Reports(host, (holder, why) =>
+      isExclusive(holder)
+        ? this.#executor.send(holder, { type: 'check', why })
+        : this.#executor.end(holder, why),
+    );
     this.#usedAt = host.now();
     this.#timer = host.options.platform.timers.after(CHECK_MS, () => this.#check());
   }
@@ -220,7 +227,8 @@ export class TransactionGate implements WriteGate {
     // A client that sends a statement without the ticket checks the ticket in the response.
     const mayLackTicket = (flags & FLAG_PIPELINED) !== 0 && ticket === 0 && action !== 'commit';
     const isMeant = named?.ticket === ticket || (mayLackTicket && named?.steps.isPipelined);
-    const holder = isMeant && accepts(named!, request) ? named : undefined;
+    const revocation = revocationOf(named);
+    const holder = isMeant && revocation === null && accepts(named!, request) ? named : undefined;
     // The node that accepted the step may not know of a revocation yet. A commit is checked when it is applied.
     if (scope && action !== 'commit' && action !== 'rollback')
       stateMachine.main.modules?.admitScope(scope, stateMachine.elapsed);
@@ -231,14 +239,15 @@ export class TransactionGate implements WriteGate {
       const isLoan = holder?.kind === 'lock' && holder.isLoan;
       if (isLoan) this.#suspects.add(holder.database);
       const results = isLoan ? encodeLoanState(this.#loanState(holder)) : [];
-      proposals.answer(write, outcomeOf(holder, results));
+      if (holder && isExclusive(holder)) this.#renew(holder, write);
+      else proposals.answer(write, outcomeOf(holder, results));
       return;
     }
     if (operation && (holder || !(flags & FLAG_EXCLUSIVE)))
       this.#commits.putOperation(request, operation);
     if (action === 'rollback') {
       // The begin may still be pending, or arrive later.
-      if (named) executor.end(named, null);
+      if (named) executor.end(named, revocation);
       else if (!this.#ends.has(id)) this.#ended(id, 0, null);
       proposals.answer(write, outcomeOf(undefined, []));
     } else if (holder) executor.send(holder, { type: 'step', request });
@@ -250,6 +259,22 @@ export class TransactionGate implements WriteGate {
     } else if (named) executor.send(named, { type: 'step', request });
     else if (this.#pause && !isLockOnly(action, flags)) this.#pause.parked.push(write);
     else this.#begin(request);
+  }
+
+  /** The holder relies on the response to its keep-alive, so a leader that has been replaced must not send one. */
+  #renew(lock: Holder, write: PendingWrite): void {
+    const { replica } = this.#host;
+    const { term } = replica.raft;
+    const request = {
+      consistency: 'linearizable',
+      timeoutMs: lock.maxIdleMs,
+      readsNothing: true,
+    } as const;
+    replica.reads.whenFresh(request, (error) => {
+      const isLeader = error === null && replica.raft.term === term;
+      if (isLeader) replica.proposals.answer(write, outcomeOf(lock, []));
+      else this.#executor.conclude(write, error ?? transactionEnded('the leader changed'));
+    });
   }
 
   /** The log would refuse the commit after its transaction has ended. While it is open, its sender can repeat the commit in a new session. */
@@ -300,6 +325,8 @@ export class TransactionGate implements WriteGate {
     const leftMs = this.#host.replica.succeededAt + SUCCESSION_MS - this.#usedAt;
     if (isOfDriver && ticket === 0 && leftMs > 0) return Math.min(leftMs, SUCCESSION_MS);
     if (this.#mayLackLocks) return RESTORE_POLL_MS;
+    const beginsExclusive = isLockOnly(action, flags) && (flags & FLAG_EXCLUSIVE) !== 0;
+    if (beginsExclusive && this.#usedAt < this.#leasesEndAt) return SUCCESSION_MS;
     const bytes = operation?.length ?? 0;
     return bytes < BULK.bytes || this.#admitsBulkWrite(bytes) ? 0 : BULK.pollMs;
   }
@@ -323,7 +350,11 @@ export class TransactionGate implements WriteGate {
         const lock = restoredLock(record, { machine, database, claim, arrivedAt: this.#usedAt });
         database.lock.replaceHolder(lock);
         this.#add(lock, 'restored');
-      } else if (!this.#mayLackLocks) forgetLock(this.#host, id, record.id);
+      } else if (!this.#mayLackLocks) {
+        const isOvertaken = record.isExclusive && !this.#ends.has(record.id);
+        if (isOvertaken) this.#leasesEndAt = this.#host.now() + LOCK_LEASE_MS;
+        forgetLock(this.#host, id, record.id);
+      }
     }
   }
 
@@ -426,7 +457,9 @@ export class TransactionGate implements WriteGate {
 
   /** The error that aborted the step's transaction, if known. */
   #why({ id, ticket }: Step): QuorliteError | null {
-    const end = this.#ends.get(id);
+    const holder = this.#holders.get(id);
+    const end =
+      this.#ends.get(id) ?? (holder && { ticket: holder.ticket, why: revocationOf(holder) });
     if (!end?.why || (end.ticket !== ticket && ticket !== 0)) return null;
     return end.why.code === 'TRANSACTION_ENDED' ? end.why : transactionEnded(end.why.message);
   }
@@ -538,4 +571,8 @@ function hasWorkingLoan({ lock: { holder } }: ActiveDatabase): boolean {
 
 function gone(): QuorliteError {
   return transactionEnded('the leader has changed, or the node that ran it no longer has it');
+}
+
+function isExclusive(holder: Holder): boolean {
+  return holder.kind === 'lock' && holder.isExclusive;
 }

@@ -6,6 +6,7 @@ import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { Progress } from '../../state-machine/interactive/view-contract.ts';
 import type { LockRecord } from '../../state-machine/modules/write-locks.ts';
 import { type IdSupply, noSupply } from '../../state-machine/sequences/id-ranges.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { type Command, SEED_BYTES } from '../../wire/command.ts';
 import type { HeldLock } from '../../wire/held-lock.ts';
 import { FLAG_SLOW } from '../../wire/operation.ts';
@@ -20,8 +21,6 @@ import type { Snapshot, WriteLock } from './write-lock.ts';
 
 /** The holder of a bare lock sends keep-alives, so silence means that its process has died. */
 const LOCK_IDLE_MS = 2000;
-/** A restored lock's idle limit. Its driver must first find the new leader. */
-const RESTORED_IDLE_MS = 5000;
 /** A holder's seed and ticket. */
 export const RANDOM_BYTES: number = SEED_BYTES + 6;
 
@@ -130,6 +129,8 @@ export class BareLock extends Common {
   readonly isLoan: boolean;
   /** The state of its replicated record. */
   record: 'none' | 'pending' | 'stored';
+  /** Why an exclusive lock is no longer renewed. It is held until its driver releases it, or its idle limit passes. */
+  revocation: QuorliteError | null = null;
   /** Whether it has outlasted a commit. */
   isKept: boolean = false;
   /** The time that its driver has reported as work. It does not count towards the node's `transactionMs`. */
@@ -208,9 +209,10 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
   const isBare = isLoan || Steps.isLockOnly(action, flags);
   const ticket = random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1);
   const steps = new Sequencer(begin.write, number, has(Steps.FLAG_PIPELINED));
-  const idleMs = isLoan
-    ? LOCK_IDLE_MS
-    : Math.min(given.maxIdleMs, isBare ? LOCK_IDLE_MS : Infinity);
+  const isExclusive = has(Steps.FLAG_EXCLUSIVE);
+  // The holder of an exclusive lock gives it up if a failover takes longer.
+  const lockMs = isExclusive ? Steps.LOCK_LEASE_MS : LOCK_IDLE_MS;
+  const idleMs = isLoan ? LOCK_IDLE_MS : Math.min(given.maxIdleMs, isBare ? lockMs : Infinity);
   const maxIdleMs = Steps.idleLimitMs(flags, idleMs);
   const user = subject ? `sub:${subject}` : claim.owner;
   const identity = {
@@ -225,7 +227,7 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
     arrivedAt,
     maxIdleMs,
   };
-  if (isBare) return new BareLock(identity, { isLoan, isExclusive: has(Steps.FLAG_EXCLUSIVE) });
+  if (isBare) return new BareLock(identity, { isLoan, isExclusive });
   const isConcurrent = action === 'deferred' && has(Steps.FLAG_CONCURRENT);
   const limit = Math.min(maxSteps, machine.database.limits.writeSteps ?? Infinity);
   const terms: Terms = {
@@ -244,7 +246,7 @@ export function restoredLock(
 ): BareLock {
   const steps = new Sequencer(null, 1, false);
   const user = given.claim.owner;
-  const identity = { ...given, id, ticket, scope: '', user, steps, maxIdleMs: RESTORED_IDLE_MS };
+  const identity = { ...given, id, ticket, scope: '', user, steps, maxIdleMs: Steps.LOCK_LEASE_MS };
   return new BareLock(identity, { isRestored: true, isExclusive });
 }
 

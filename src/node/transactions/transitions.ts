@@ -219,7 +219,7 @@ export class Transitions {
   /** Restarts the idle time. The time for which a driver works does not count towards `transactionMs`. */
   #heard(holder: Holder, isWorking: boolean): Effect[] {
     const { state } = holder;
-    if (state.name !== 'idle') return [];
+    if (state.name !== 'idle' || revocationOf(holder) !== null) return [];
     if (holder.kind === 'lock') holder.isWorking = isWorking;
     const idleMs = this.#now - state.since;
     // The idle time starts in the future while a result is in transit.
@@ -457,7 +457,15 @@ export class Transitions {
 
   /** Revokes a holder that has exceeded a time limit, and records a bare lock that has lasted a while. */
   #check(holder: Holder, otherReason: QuorliteError | null): Effect[] {
-    const why = otherReason ?? this.#idleTooLong(holder) ?? this.#openTooLong(holder);
+    const silence = this.#idleTooLong(holder);
+    const why = otherReason ?? silence ?? this.#openTooLong(holder);
+    const isExclusive = holder.kind === 'lock' && holder.isExclusive;
+    const mayBeTrusted = isExclusive && holder.state.name === 'idle' && silence === null;
+    if (why !== null && mayBeTrusted) {
+      if (holder.revocation !== null) return [];
+      holder.revocation = why;
+      return [{ type: 'logRevocation', why }];
+    }
     if (why !== null) return this.#revoke(holder, why);
     if (holder.state.name !== 'idle') return [];
     const hasLasted = this.#now - holder.begunAt >= RECORD_MS;
@@ -604,6 +612,10 @@ function hasBeenOvertaken(transaction: Transaction, snapshot: Snapshot, isLong: 
 function exemptMs(holder: Holder): number {
   if (holder.kind !== 'lock') return 0;
   return holder.isExclusive ? Infinity : holder.workedMs;
+}
+
+export function revocationOf(holder: Holder | undefined): QuorliteError | null {
+  return holder?.kind === 'lock' ? holder.revocation : null;
 }
 
 function record(holder: Holder): Effect[] {

@@ -226,6 +226,64 @@ describe('an exclusive lock', () => {
     expect(await values()).toEqual([]);
   });
 
+  test('is known to be held throughout a failover', async () => {
+    const { cluster, leader, follower, run, pass } = setUp();
+    const lock = await run(lockWrites(cluster.embedded(follower), EXCLUSIVE));
+    await pass(400);
+    cluster.member(leader).process.kill();
+    for (let ms = 0; ms < 6000; ms += 50) {
+      await pass(50);
+      expect(lock.heldMs).toBeGreaterThan(0);
+    }
+  });
+
+  test.each(['a partition', 'transactionMs', 'an operator'])(
+    'is no longer trusted when it passes on because of %s',
+    async (cause) => {
+      const { cluster, leader, follower, other, run } = setUp();
+      const root = cluster.embedded(other);
+      await run(root.databases.create('a'));
+      if (cause === 'transactionMs')
+        await run(root.databases.setLimits('a', { transactionMs: 700 }));
+      const lock = await run(lockWrites(cluster.embedded(follower).database('a'), EXCLUSIVE));
+      expect(lock.heldMs).toBeGreaterThan(0);
+      if (cause === 'a partition')
+        cluster.world.network.isolate(cluster.member(follower).process.name);
+      if (cause === 'an operator') {
+        const { statements } = cluster.embedded(leader).database('a');
+        await run(statements.cancel((await run(statements.list())).statements[0]!.id));
+      }
+      await run(lockWrites(root.database('a'), EXCLUSIVE));
+      expect(lock.heldMs).toBe(0);
+    },
+  );
+
+  test('is no longer trusted when it passes on because a transaction has overtaken its record', async () => {
+    const { cluster, follower, other, run } = setUp();
+    const { heldMs } = await run(lockWrites(cluster.embedded(follower), EXCLUSIVE));
+    const trustedUntil = cluster.world.nowMs + heldMs;
+    // The nodes restart without knowing that the record is committed.
+    for (const { process } of cluster.members) process.restart();
+    const options = { ...WAIT, mode: 'immediate' } as const;
+    const overtaking = [1, 2, 3].map((id) =>
+      cluster.embedded(id).transaction((tx) => tx.execute('DELETE FROM t'), options),
+    );
+    const next = await run(lockWrites(cluster.embedded(other), EXCLUSIVE));
+    expect(cluster.world.nowMs).toBeGreaterThan(trustedUntil);
+    next.release();
+    await run(Promise.all(overtaking));
+  });
+
+  test('is not renewed by a leader that has lost its majority', async () => {
+    const { cluster, leader, run } = setUp();
+    const lock = await run(lockWrites(cluster.embedded(leader), EXCLUSIVE));
+    const { heldMs } = lock;
+    cluster.world.network.isolate(cluster.member(leader).process.name);
+    cluster.world.run(300);
+    await run(lock.confirm(100));
+    expect(lock.heldMs).toBeLessThan(heldMs - 250);
+  });
+
   test('can be kept through commits, long writes and a leader change', async () => {
     const { cluster, leader, follower, other, run, values } = setUp(1, {
       openApplyThread: () => sameThread(engineUnderTest()),

@@ -49,7 +49,10 @@ export const FILE = {
   isWorking: 6,
   /** 32 bits: 1 once the file was deleted or renamed, so that its path needs a new one. */
   isGone: 7,
-  bytes: 32,
+  /** 64 bits: until when the file's exclusive lock is known to be held, on the same two clocks. */
+  lockedUntilMonotonicMs: 4,
+  lockedUntilWallMs: 5,
+  bytes: 48,
 } as const;
 
 /** The state of the newest version that the calling thread has received. */
@@ -77,7 +80,7 @@ export type Request =
   | { readonly op: 'join' | 'flush' | 'shutdown' }
   | { readonly op: 'wal'; readonly file: number; readonly isWal: boolean }
   | { readonly op: 'changed'; readonly path: string; readonly attribute: 'mode' | 'modifiedAt' }
-  | { readonly op: 'unlock'; readonly lock: number }
+  | { readonly op: 'unlock' | 'confirm'; readonly lock: number }
   | { readonly op: 'renew' | 'close'; readonly file: number }
   | ({ readonly op: 'pages'; readonly file: number; readonly version: number } & PageRange)
   | (SnapshotRequest & { readonly file: number; readonly released: readonly number[] })

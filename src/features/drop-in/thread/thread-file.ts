@@ -109,6 +109,11 @@ export class ThreadFile implements ClusterFile, PageSource {
     const lock: WriteLock = {
       snapshot: this.#latest,
       isExclusive,
+      isHeld: () =>
+        this.#locks.has(lock) &&
+        monotonicMs() < Atomics.load(this.#times, FILE.lockedUntilMonotonicMs) &&
+        wallMs() < Atomics.load(this.#times, FILE.lockedUntilWallMs),
+      confirm: () => waitFor(this.#link.call({ op: 'confirm', lock: id }, () => {})),
       release: () => {
         if (this.#locks.delete(lock)) this.#link.notify({ op: 'unlock', lock: id });
       },

@@ -93,6 +93,31 @@ test('a commit that the leader has received before its death applies once', asyn
   expect(await other.queryColumn('SELECT v FROM t')).toEqual([1]);
 }, 120_000);
 
+test('every statement fails once an exclusive lock is lost or unconfirmed', async () => {
+  const { cluster, run, other } = await open(60_000, 1);
+  const LOST = { code: 'SQLITE_IOERR', outcome: 'not-applied' };
+  await run('BEGIN EXCLUSIVE');
+  await run('INSERT INTO t (v) VALUES (1)');
+  const node = await cluster.leader();
+  node.signal('SIGSTOP');
+  await expect.poll(() => run('SELECT v FROM t')).toMatchObject(LOST);
+  node.signal('SIGCONT');
+  await other.execute('INSERT INTO t (v) VALUES (2)');
+  for (const sql of ['SELECT 1', 'INSERT INTO t (v) VALUES (3)'])
+    expect(await run(sql)).toMatchObject({ ...LOST, inTransaction: true });
+  expect(await run('COMMIT')).toMatchObject({ ...LOST, inTransaction: false });
+
+  await run('PRAGMA locking_mode = EXCLUSIVE');
+  await run('INSERT INTO t (v) VALUES (4)');
+  const [holder] = (await other.statements.list()).statements;
+  await other.statements.cancel(holder!.id);
+  await other.execute('INSERT INTO t (v) VALUES (5)');
+  for (const sql of ['SELECT v FROM t', 'INSERT INTO t (v) VALUES (6)', 'SELECT v FROM t'])
+    expect(await run(sql)).toMatchObject(LOST);
+  await run('PRAGMA locking_mode = NORMAL');
+  expect(await run('SELECT v FROM t')).toEqual([2, 4, 5]);
+}, 120_000);
+
 test('without a majority, calls fail and say whether they applied', async () => {
   const { cluster, run } = await open(5000);
   await run('BEGIN');

@@ -76,8 +76,8 @@ export const LOCAL_TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'the loan of a silent node is not revoked in time',
     file: `${DIRECTORY}/holder.ts`,
-    find: '? LOCK_IDLE_MS\n',
-    put: '? given.maxIdleMs\n',
+    find: 'isLoan ? LOCK_IDLE_MS',
+    put: 'isLoan ? given.maxIdleMs',
     runs: during('follower-frozen-with-lock'),
   },
   {

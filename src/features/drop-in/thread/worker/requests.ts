@@ -28,6 +28,8 @@ import { ServedFile } from './served-file.ts';
 
 /** How often the files are checked for snapshots that the replica has expired, and the locks for a new host. */
 const CHECK_MS = 250;
+/** How long a call waits for the leader to confirm an exclusive lock whose keep-alives have had no response. */
+const CONFIRM_MS = 1000;
 /** A timer cannot wait much longer. */
 const MAX_WAIT_MS = 2_000_000_000;
 /** The leader keeps no state for a commit without a lock, so all can have one id. No random id has a hyphen. */
@@ -117,6 +119,9 @@ export class Requests {
         return;
       case 'unlock':
         this.#unlock(request.lock);
+        return;
+      case 'confirm':
+        await this.#locks.get(request.lock)?.lock.confirm(CONFIRM_MS);
         return;
     }
     const file = this.#fileOf(request.file);
@@ -250,6 +255,12 @@ export class Requests {
     if ((await confirming) !== undefined) await this.#whenFresh(replica, null).catch(fail);
     await this.#whenFresh(replica, lock.index).catch(fail);
     if (file.mirror?.isOf(replica) === false) await file.mirror.follow(replica).catch(fail);
+    if (lock.isExclusive) {
+      lock.onHeldMs = () => file.publishLock(lock.heldMs);
+      lock.onHeldMs();
+      // The grant vouches only for the time after its request, which may have waited long.
+      if (lock.heldMs === 0) await lock.confirm(timeoutMs);
+    }
     // The rebuild of an index needs the lock, so the next attempt waits without it.
     if (attempt(() => replica.machine().awaitsIndexCheck, fail)) fail(indexCheckError());
     return () => attempt(() => ({ ...file.update(replica), isExclusive: lock.isExclusive }), fail);

@@ -123,6 +123,17 @@ export class ServedFile implements LeaseReader {
     Atomics.store(this.#times, FILE.untilWallMs, BigInt(Math.floor(wallMs)));
   }
 
+  /** The wall clock counts too, because the monotonic one stops while the machine is suspended. */
+  publishLock(heldMs: number): void {
+    const [monotonicMs, wallMs] = [performance.now() + this.#offset.ms, Date.now()];
+    Atomics.store(
+      this.#times,
+      FILE.lockedUntilMonotonicMs,
+      BigInt(Math.floor(monotonicMs + heldMs)),
+    );
+    Atomics.store(this.#times, FILE.lockedUntilWallMs, BigInt(Math.floor(wallMs + heldMs)));
+  }
+
   get isWorking(): boolean {
     return Atomics.load(this.#words, FILE.isWorking) !== 0;
   }
