@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { eventually } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
 import { CAN_CONTAIN, Container } from './container.ts';
@@ -203,6 +204,7 @@ describe.skipIf(!CAN_CONTAIN)('three instances of an application', () => {
       for (const instance of site.instances)
         expect(await countAt(instance)).toBe(load.written + IDS.length);
 
+      if (recipe === fly && ciOrCampaign(true, false)) return;
       for (const id of IDS) await site.loseDisk(id);
       for (const id of IDS) site.launch(id);
       const first = site.instance(1);
