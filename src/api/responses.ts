@@ -7,6 +7,7 @@ import type { Callback, ClusterSummary } from '../node/contract.ts';
 import type { Deadline } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import { described, integer, type JsonSchema, type Shape } from '../wire/json/shape.ts';
+import { SIZE_HEADER } from '../wire/size-headers.ts';
 import type { ApiContext, Call } from './context.ts';
 import { type ApiResponse, BufferedResponse, onHangUp } from './http-types.ts';
 import { bodyOf, type JsonText, joined } from './json/streaming.ts';
@@ -29,11 +30,13 @@ export function indexedResponse(
   json: JsonText,
   index: number,
   etag?: string,
+  databaseBytes?: number,
 ): ApiResponse {
   const { clusterId, leader } = summaryOf(api);
   const text = joined('{', json, `,"index":${index},"history":"${clusterId}"}`);
   const headers = responseHeaders(api, leader);
   if (etag !== undefined) headers['etag'] = etag;
+  if (databaseBytes !== undefined) headers[SIZE_HEADER] = String(databaseBytes);
   return textResponse(text, api, headers);
 }
 

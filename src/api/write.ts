@@ -6,6 +6,7 @@ import type { Deadline } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
+import { type Shape, text } from '../wire/json/shape.ts';
 import { type Operation, operationCode, writeOperation } from '../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import { anonymousFlag } from '../wire/sender.ts';
@@ -13,6 +14,7 @@ import { tablesOf } from './access/guard/writes.ts';
 import { chargeRows } from './charged-response.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
+import { ordersKeys, writeInOrder } from './key-order.ts';
 import {
   encodeLongTexts,
   hashInSlices,
@@ -29,6 +31,13 @@ const SPARE_BYTES = 16 * 1024;
 const RESEND_MS = 1_000;
 
 type WriteLimits = Deadline & Pick<WriteRequest, 'maxSteps'>;
+
+/** The field `predecessor` of a request's body. */
+export const predecessorShape: Shape<string> = text(
+  'The Idempotency-Key of a pending write that must run first',
+  1,
+  MAX_KEY_LENGTH,
+);
 
 export interface Written<T extends OperationResult['type']> {
   readonly index: number;
@@ -77,7 +86,7 @@ export async function write<T extends OperationResult['type']>(
  * its key lets the client resend it. Mutates `given`.
  */
 export function submit(
-  { api: { service } }: Call<unknown>,
+  { api: { service, member } }: Call<unknown>,
   given: WriteRequest,
   done: (outcome: CommandOutcome) => void,
 ): () => void {
@@ -85,7 +94,7 @@ export function submit(
   if (request.key === undefined) return service.write(request, done);
   let isDone = false;
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const cancel = service.write(request, (outcome) => {
+  const cancel = writeInOrder(member, service, request, (outcome) => {
     isDone = true;
     clearTimeout(timer);
     done(outcome);
@@ -105,6 +114,12 @@ async function toRequest(
 ): Promise<WriteRequest> {
   const { headers } = call.request;
   const key = headers.get('idempotency-key');
+  const predecessor = (call.body as { predecessor?: string } | undefined)?.predecessor;
+  if (predecessor !== undefined && (key === null || !ordersKeys(call.api.member)))
+    throw badRequest(
+      'predecessor needs an Idempotency-Key, and a member of a cluster at feature level 8',
+      'nothing was applied; wait for the earlier write, and send this one without predecessor',
+    );
   const code = operationCode(operation);
   const isLong = hasManyLists(operation);
   const texts = !isLong && isLongBody(headers) ? await encodeLongTexts(call.api, operation) : null;
@@ -124,7 +139,8 @@ async function toRequest(
   // Passed as a function, so that the node does not validate the bytes again.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
   const failover = key !== null && call.failover;
-  return { operation: encoded, code, key: await keyOf(call, bytes, step), failover, ...limits };
+  const own = await keyOf(call, bytes, step);
+  return { operation: encoded, code, key: own && { ...own, predecessor }, failover, ...limits };
 }
 
 /**

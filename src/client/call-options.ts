@@ -65,6 +65,12 @@ export function createCallLimits(clientMs: number | undefined): FillLimits {
   };
 }
 
+/** An internal option of `execute` and `txn`. It is called with the bytes of the database after the write, if the node reports them. */
+export const ON_SIZE: unique symbol = Symbol.for('quorlite.onSize');
+export interface SizeListener {
+  readonly [ON_SIZE]?: ((bytes: number) => void) | undefined;
+}
+
 /** The signal and deadline among the options of a call, for another call that it makes. */
 export function callOptionsIn(options: CallOptions | undefined): CallOptions {
   const { signal, timeoutMs, waitForLongWrites } = options ?? {};

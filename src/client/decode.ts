@@ -2,10 +2,11 @@
  * The `decode` option: converts values to Dates, parsed JSON, booleans and UUID strings by the
  * declared type of their column.
  */
-import { bytesToHex } from '@noble/hashes/utils.js';
+
 import { badRequest, type Outcome, QuorliteError } from '../util/error.ts';
 import type { Column } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
+import { hexOf } from './hex.ts';
 import { toDate } from './to-date.ts';
 
 /** Converts a stored value that is not NULL. It should throw if the value has the wrong format. */
@@ -38,7 +39,7 @@ function boolean(value: SqlValue): boolean {
 function uuid(value: NonNullable<SqlValue>): string {
   if (typeof value === 'string') return value;
   if ((value as Uint8Array).length !== 16) throw badRequest('a UUID must be a string or 16 bytes');
-  return bytesToHex(value as Uint8Array).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  return hexOf(value as Uint8Array).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
 /** The first word of a declared type in upper case: `TIMESTAMP` for `timestamp(3)`. */

@@ -33,6 +33,8 @@ import {
   EXECUTE_OPTIONS,
   FENCED_OPTIONS,
   type FillLimits,
+  ON_SIZE,
+  type SizeListener,
   STATEMENT_FIELDS,
   statementText,
   TXN_OPTIONS,
@@ -78,12 +80,13 @@ export function createWrites(
   function write<R>(
     code: number,
     encode: (out: ByteWriter) => void,
-    options: CallOptions | undefined,
+    options: (CallOptions & SizeListener) | undefined,
     map: (result: OperationResult, index: number) => R,
   ): Promise<R> {
     return new Promise<R>((resolve, reject) => {
       function done(outcome: WriteOutcome): void {
         if (outcome.index > cache.lastWriteIndex) cache.lastWriteIndex = outcome.index;
+        if (outcome.ok && outcome.databaseBytes) options?.[ON_SIZE]?.(outcome.databaseBytes);
         try {
           if (!outcome.ok) reject(outcome.error);
           else if (outcome.confirmed) resolve(provisional(outcome, outcome.confirmed, map));

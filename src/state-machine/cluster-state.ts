@@ -3,12 +3,14 @@
  * sessions, idempotency keys and tokens. The membership is in the consensus core.
  */
 
+import type { IdempotencyKey } from '../wire/command.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import * as Since from '../wire/since.ts';
 import { DateCorrections } from './date-corrections.ts';
 import { ModuleRecords } from './modules/records.ts';
 import { type StoredToken, tokens } from './modules/tokens.ts';
+import { isUnresolved } from './sessions/deferral.ts';
 import { DeletedKeys } from './sessions/deleted-keys.ts';
 import { Keys, type MovedKeys } from './sessions/idempotency-keys.ts';
 import { RetainedResults } from './sessions/result-sizes.ts';
@@ -58,6 +60,18 @@ export class ClusterState {
       this.keys.nextExpiry(),
       this.deletedKeys.nextExpiry(),
     );
+  }
+
+  /**
+   * Whether the predecessor that a key names has a final outcome, or runs earlier in the current entry. If it is then deferred,
+   * the rest of the entry is postponed. True if the key names none.
+   */
+  hasPredecessorRun({ scope, predecessor }: IdempotencyKey, database: DatabaseId): boolean {
+    if (predecessor === undefined) return true;
+    const outcome =
+      this.shortKeys.outcomeOf(database, scope, predecessor) ??
+      this.keys.outcomeOf(database, scope, predecessor);
+    return typeof outcome === 'object' ? !isUnresolved(outcome) : outcome !== undefined;
   }
 
   /** Divides `keptBytes` among this many databases. */

@@ -24,6 +24,7 @@ import type {
   SectionDelta,
 } from '../storage/contract.ts';
 import type { QuorliteError } from '../util/error.ts';
+import type { IdempotencyKey } from '../wire/command.ts';
 import type { DatabaseId, DatabaseInfo } from '../wire/databases.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
 import type { Steps } from '../wire/long-result.ts';
@@ -318,6 +319,8 @@ export interface ClusterMachine {
   readonly isApplyingLong: boolean;
   readonly keys: Pick<Keys, 'has' | 'countOf' | 'countOfScope'>;
   readonly sessions: SessionsView;
+  /** Whether the predecessor that a key names has a final outcome. True if it names none. */
+  hasPredecessorRun(key: IdempotencyKey, database: DatabaseId): boolean;
   hasSession(id: number): boolean;
   /** Cuts a checkpoint as of `applied`, in O(1). `since` is the index of the checkpoint to build on, 0 for everything.
    * With `isThorough` it has every record, because an unchanged one may still contain deleted cache entries. */

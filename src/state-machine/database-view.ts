@@ -10,6 +10,7 @@ import { PAGE_SIZE, type PageStore, type Pin, type PinKind } from '../../wasm/pa
 import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
 import { QuorliteError } from '../util/error.ts';
+import type { IdempotencyKey } from '../wire/command.ts';
 import {
   type DatabaseId,
   type DatabaseInfo,
@@ -314,6 +315,10 @@ class WholeMachine implements ClusterMachine {
 
   get sessions(): StateMachine['sessions'] {
     return this.#core.cluster.sessions;
+  }
+
+  hasPredecessorRun(key: IdempotencyKey, database: DatabaseId): boolean {
+    return this.#core.cluster.hasPredecessorRun(key, database);
   }
 
   hasSession(id: number): boolean {

@@ -9,7 +9,7 @@
  *     32 B  seed of all randomness in the entry
  *     u32   number of commands
  *     …     commands: uint session, uint sequence, uint acknowledged, u8 flags, [order: see `writeOrder`],
- *           [key: text scope, text key, 16 B body hash], [text: see `scope.ts`], [uint database],
+ *           [key: text scope, text key, 16 B body hash], [text predecessor's key], [text: see `scope.ts`], [uint database],
  *           [uint maximum steps | uint steps, uint wall, 32 B seed | error: see `Resolution`],
  *           u32 length, operation bytes
  *
@@ -45,6 +45,8 @@ const FLAG_FAILED = 16;
 const FLAG_DATABASE = 32;
 /** Requires feature level 6. */
 const FLAG_ORDER = 64;
+/** Requires feature level 8, and a key. */
+const FLAG_KEY_ORDER = 128;
 export const KEY_HASH_BYTES = 16;
 /** The `maxSteps` of a node's own maintenance, which neither `writeSteps` nor the read-only switch stops. No token has it. */
 export const MAINTENANCE_STEPS: number = Number.MAX_SAFE_INTEGER;
@@ -58,6 +60,8 @@ export interface IdempotencyKey {
   readonly key: string;
   /** First 16 bytes of SHA-256 over the operation. */
   readonly hash: Uint8Array;
+  /** The key, in the same scope and database, of the write that must have run first (`write-order.ts`). */
+  readonly predecessor?: string | undefined;
 }
 
 /** Identifies a command for exactly-once execution. */
@@ -167,12 +171,13 @@ export class BatchBuilder implements SqlDeduplicator {
     writer.uint(sequence);
     writer.uint(acknowledged);
     const flags = (key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0) | (extras ? flagOf(extras) : 0);
-    writer.u8(order ? flags | FLAG_ORDER : flags);
+    writer.u8(flags | (order ? FLAG_ORDER : 0) | (key?.predecessor ? FLAG_KEY_ORDER : 0));
     if (order) writeOrder(writer, sequence, order);
     if (key) {
       writer.text(key.subject ? `${key.scope}\n${key.subject}` : key.scope);
       writer.text(key.key);
       writer.raw(key.hash);
+      if (key.predecessor) writer.text(key.predecessor);
     }
     if (scope) writer.text(scope);
     if (extras) writeExtras(writer, extras);
@@ -333,9 +338,10 @@ function readOrder(input: ByteReader, sequence: number): WriteOrder {
   return { predecessor, skipped: skipped ?? NONE_SKIPPED };
 }
 
-function readKey(input: ByteReader): IdempotencyKey {
+function readKey(input: ByteReader, hasPredecessor: boolean): IdempotencyKey {
   const [scope = '', subject] = input.text().split('\n');
-  return { scope, subject, key: input.text(), hash: input.raw(KEY_HASH_BYTES) };
+  const key = { scope, subject, key: input.text(), hash: input.raw(KEY_HASH_BYTES) };
+  return hasPredecessor ? { ...key, predecessor: input.text() } : key;
 }
 
 function readExtras(input: ByteReader, flags: number): CommandExtras {
@@ -419,9 +425,10 @@ export class CommandReader implements CommandHeader {
     this.sequence = input.uint();
     this.acknowledged = input.uint();
     const allFlags = input.u8();
-    const flags = allFlags & ~FLAG_ORDER;
-    this.order = flags === allFlags ? undefined : readOrder(input, this.sequence);
-    this.key = flags & FLAG_KEY ? readKey(input) : undefined;
+    const keyOrder = allFlags & FLAG_KEY ? allFlags & FLAG_KEY_ORDER : 0;
+    const flags = allFlags & ~FLAG_ORDER & ~keyOrder;
+    this.order = allFlags & FLAG_ORDER ? readOrder(input, this.sequence) : undefined;
+    this.key = flags & FLAG_KEY ? readKey(input, keyOrder !== 0) : undefined;
     this.scope = flags & FLAG_SCOPE ? input.text() : '';
     this.extras = flags < FLAG_MAX_STEPS ? undefined : readExtras(input, flags);
     const length = input.u32();

@@ -68,7 +68,13 @@ export type OperationResult =
 
 /** The outcome of a command, with the index of the entry that first applied it. */
 export type CommandOutcome =
-  | { readonly ok: true; readonly index: number; readonly result: OperationResult }
+  | {
+      readonly ok: true;
+      readonly index: number;
+      readonly result: OperationResult;
+      /** Only in a remote client: the size of the database afterwards, if the node has reported it. */
+      readonly databaseBytes?: number;
+    }
   | { readonly ok: false; readonly index: number; readonly error: QuorliteError };
 
 /**

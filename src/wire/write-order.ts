@@ -1,6 +1,7 @@
 /**
  * Keeps a client's pending writes in order (feature level 6). A write names its *predecessor*: the sequence number of the
  * write that it must follow. The state machine refuses it until it has admitted that one, and the client sends it again.
+ * From level 8, a write without a session can name its predecessor by idempotency key.
  */
 import { type Outcome, QuorliteError } from '../util/error.ts';
 

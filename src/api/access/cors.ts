@@ -6,7 +6,7 @@ import type { ApiRequest } from '../http-types.ts';
 const ALLOWED_HEADERS =
   'Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Quorlite-Failover, Traceparent, Tracestate, X-Namespace';
 const EXPOSED_HEADERS =
-  'Quorlite-Served-By, Quorlite-Leader, Quorlite-Index, Quorlite-History, Quorlite-Sync, ETag, Retry-After, Allow';
+  'Quorlite-Served-By, Quorlite-Leader, Quorlite-Index, Quorlite-History, Quorlite-Sync, Quorlite-Database-Size, ETag, Retry-After, Allow';
 const PREFLIGHT_SECONDS = '600';
 
 export function corsHeaders(headers: Headers, origin: string): void {

@@ -23,6 +23,7 @@ import { toProblem } from '../../wire/problem.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params, Ref, SqlInput } from '../../wire/value.ts';
 import type { Call } from '../context.ts';
+import { bytesAfterEntry } from '../database-size.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { ResponseBudget, type ResultEncoding } from '../json/response-budget.ts';
 import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
@@ -34,7 +35,7 @@ import { readOnce } from '../read.ts';
 import { consistencyShape } from '../read-consistency.ts';
 import { indexedResponse, restartingTimeoutOf, summaryOf, timeoutShape } from '../responses.ts';
 import { type AnyRoute, type BodyOf, bodyShape, route } from '../route.ts';
-import { write } from '../write.ts';
+import { predecessorShape, write } from '../write.ts';
 
 const slow = flag('Raise the step limit on a leader that has no worker threads');
 const count = integer('Expected number of rows');
@@ -50,6 +51,7 @@ const executeBody = bodyShape(['sql'], {
   sql: sqlShape,
   params: paramsShape,
   slow,
+  predecessor: predecessorShape,
   timeoutMs: timeoutShape,
   format: formatShape,
 });
@@ -69,7 +71,15 @@ async function execute(call: Call<BodyOf<typeof executeBody>>): Promise<ApiRespo
   await refuseOversized(call, [result.result], format, 'applied');
   const { columns = [], rows = [] } = result.result;
   const shown = rowsText(columns, rows, format, 'applied');
-  return indexedResponse(call, statementFields(result.result, shown), index);
+  return writeResponse(call, statementFields(result.result, shown), index);
+}
+
+/** Only the writes of `connectSql`, which have a key, need the size. */
+function writeResponse(call: Call<unknown>, json: JsonText, index: number): ApiResponse {
+  const { member, service } = call.api;
+  const hasKey = call.request.headers.get('idempotency-key') !== null;
+  const bytes = hasKey ? bytesAfterEntry(member, index, service.databaseId) : undefined;
+  return indexedResponse(call, json, index, undefined, bytes);
 }
 
 /** Rejects with `RESULT_TOO_LARGE` if the results exceed a limit once they are encoded. */
@@ -175,6 +185,7 @@ const txnBody = bodyShape(['statements'], {
   }),
   lock: lockShape,
   slow,
+  predecessor: predecessorShape,
   timeoutMs: timeoutShape,
   format: formatShape,
 });
@@ -199,7 +210,7 @@ async function txn(call: Call<BodyOf<typeof txnBody>>): Promise<ApiResponse> {
   const { index, result } = await write(call, operation, timeout, 'statements');
   const results = result.results.slice(0, statements.length);
   await refuseOversized(call, results, format, 'applied');
-  return indexedResponse(call, resultsText(results, format), index);
+  return writeResponse(call, resultsText(results, format), index);
 }
 
 const batchBody = bodyShape(['sql'], {
@@ -209,6 +220,7 @@ const batchBody = bodyShape(['sql'], {
   ),
   lock: lockShape,
   slow,
+  predecessor: predecessorShape,
   timeoutMs: timeoutShape,
   format: formatShape,
 });

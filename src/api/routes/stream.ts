@@ -4,9 +4,11 @@
  */
 import { sizeOf } from '../../node/space/page-usage.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
-import { hasRight } from '../../wire/access/grant.ts';
+import { coversDatabase, hasRight } from '../../wire/access/grant.ts';
+import { MAIN } from '../../wire/databases.ts';
 import { PRIVATE_HEADERS } from '../../wire/private-headers.ts';
-import { SINGLE_CALL_MEDIA_TYPE, SIZE_HEADER } from '../../wire/stream/single-call.ts';
+import { SIZE_HEADER, SIZE_INDEX_HEADER } from '../../wire/size-headers.ts';
+import { SINGLE_CALL_MEDIA_TYPE } from '../../wire/stream/single-call.ts';
 import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream/stream.ts';
 import { zoneIn } from '../../wire/time-zone-parameter.ts';
 import type { Call } from '../context.ts';
@@ -47,8 +49,10 @@ async function exchange(call: Call): Promise<ApiResponse> {
 }
 
 function sizeHeader({ api: { member }, caller }: Call): Record<string, string> {
-  if (!member || !hasRight(caller.holder.grant, 'admin')) return {};
-  return { [SIZE_HEADER]: String(sizeOf(member.replica.stateMachine.main)) };
+  const { grant } = caller.holder;
+  if (!member || !hasRight(grant, 'read') || !coversDatabase(grant, MAIN)) return {};
+  const { main } = member.replica.stateMachine;
+  return { [SIZE_HEADER]: String(sizeOf(main)), [SIZE_INDEX_HEADER]: String(main.applied.index) };
 }
 
 export const streamRoutes: readonly AnyRoute[] = [

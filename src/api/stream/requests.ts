@@ -45,6 +45,8 @@ import {
   restOfFrame,
 } from '../../wire/stream/stream.ts';
 import { isOfBorrower } from '../../wire/transaction-steps.ts';
+import { bytesAfterEntry } from '../database-size.ts';
+import { writeInOrder } from '../key-order.ts';
 import { startCall, usesDatabase } from './calls.ts';
 import type {
   ConnectedClient,
@@ -301,24 +303,29 @@ export class Requests implements OpenRequests {
     };
     this.#hold(request, running);
     const { session } = write;
-    running.cancel = this.context.service.write(write, (outcome) => {
+    const { service, unguarded } = this.context;
+    running.cancel = writeInOrder(unguarded.inside, service, write, (outcome) => {
       if (session && !outcome.ok && outcome.index === 0) this.#refused.add(session, outcome.error);
-      this.#sendOutcome(request, outcome);
+      const hasSize = outcome.ok && (write.code === Op.execute || write.code === Op.txn);
+      const size = hasSize
+        ? bytesAfterEntry(unguarded.inside, outcome.index, write.database)
+        : undefined;
+      this.#sendOutcome(request, outcome, size);
     });
   }
 
-  #sendOutcome(request: number, outcome: CommandOutcome): void {
+  #sendOutcome(request: number, outcome: CommandOutcome, databaseBytes?: number): void {
     if (!this.#running.has(request)) return;
     if (isLongOutcome(outcome)) {
       this.#sendLong(request, StreamFrame.outcome, function* (out) {
         yield* writeLongOutcome(out, outcome);
-        writeConstraintTrailer(out, outcome);
+        writeConstraintTrailer(out, outcome, databaseBytes);
       });
       return;
     }
     this.frames.begin(StreamFrame.outcome, request);
     writeOutcome(this.frames.out, outcome);
-    writeConstraintTrailer(this.frames.out, outcome);
+    writeConstraintTrailer(this.frames.out, outcome, databaseBytes);
     this.frames.end();
     this.finish(request);
   }

@@ -18,6 +18,7 @@ import {
 } from '../../wire/stream/single-call.ts';
 import type { Caller } from '../access/contract.ts';
 import { resolveName } from '../database-name.ts';
+import { ordersKeys } from '../key-order.ts';
 import type { RequestContext } from './contract.ts';
 import { migrationIndex } from './required-migration.ts';
 
@@ -45,10 +46,12 @@ export function decodeSingleCall(message: Uint8Array, caller: Caller): DecodedSi
   const isWrite = second.type === StreamFrame.write;
   if (isWrite && (!KEY.test(head.key) || dateOfShortKey(head.key) === null))
     throw malformed('a single write without a short key');
+  const { predecessor } = head;
+  if (predecessor !== undefined && !KEY.test(predecessor)) throw malformed('the predecessor');
   return {
     head,
     frame: message.subarray(second.from),
-    key: isWrite ? { scope: caller.id, key: head.key, hash: NO_HASH } : undefined,
+    key: isWrite ? { scope: caller.id, key: head.key, hash: NO_HASH, predecessor } : undefined,
     isLinearizable: isWrite || LEVELS[message[second.body + 1]!] === 'linearizable',
   };
 }
@@ -78,6 +81,7 @@ export async function admitSingleCall(
   // An observer has no `inside`, and refuses keys.
   if (frame.length > limits.messageBytes || (key && !service.inside))
     return decide('needs-connection');
+  if (key?.predecessor && !ordersKeys(service.inside)) return decide('needs-connection');
   if (head.excludedFormats !== 0) {
     const status = service.status();
     formats = formatsOf(status);

@@ -228,7 +228,8 @@ export class WriteCall extends Call {
       errors.push(error);
       return withSqliteDetails(error);
     });
-    this.#done(detailed);
+    const hasSize = input.at < end && detailed.ok;
+    this.#done(hasSize ? { ...detailed, databaseBytes: input.uint() } : detailed);
     return errors.length === 0 ? DONE : { type: 'done', errors };
   }
 

@@ -2,9 +2,9 @@
  * The idempotency key of one `connectSql` write. It is a short key, which the cluster soon forgets, unless the write may take
  * too long for one or the cluster refuses it.
  */
-import { bytesToHex } from '@noble/hashes/utils.js';
 import { SLOWEST_BYTES_PER_MS } from '../../util/slow-transfer.ts';
 import { SHORT_KEY_RETRY_MS, shortKey } from '../../wire/short-key.ts';
+import { hexOf } from '../hex.ts';
 import { fillRandom } from '../web-apis.ts';
 import type { ClientClock } from './runtime.ts';
 
@@ -63,6 +63,6 @@ export class WriteKey {
   #randomText(): string {
     const bytes = new Uint8Array(RANDOM_BYTES);
     this.#fill(bytes);
-    return bytesToHex(bytes);
+    return hexOf(bytes);
   }
 }

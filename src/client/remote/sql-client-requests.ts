@@ -7,7 +7,9 @@ import { type Outcome, QuorliteError } from '../../util/error.ts';
 import { portableTimeZone } from '../../util/time-zone.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
 import { callParameter } from '../../wire/pending-call.ts';
+import { SIZE_HEADER } from '../../wire/size-headers.ts';
 import { zoneParameter } from '../../wire/time-zone-parameter.ts';
+import { isOutOfOrder } from '../../wire/write-order.ts';
 import { clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { responseText } from '../response-text.ts';
@@ -18,6 +20,7 @@ import { startTimer } from './http/clock.ts';
 import { HttpNodes } from './http/nodes.ts';
 import { RECORDED_ERRORS } from './http/outcome.ts';
 import { PAUSE_MS, pooledFetch, uploadEnd, watchRequest } from './http/probes.ts';
+import type { QueuedWrite } from './http/write-queue.ts';
 import { errorFromProblem, jsonText } from './http-json.ts';
 import { markRequest } from './request-mark.ts';
 import { isTokenTrouble, nodeTimeoutMs, timedOut, withSqliteDetails } from './retry-policy.ts';
@@ -32,6 +35,9 @@ export interface SqlRequest {
   readonly limits: CallLimits;
   /** The idempotency key of a write; null for a read. */
   readonly key: WriteKey | null;
+  /** The place of a write among the client's pending ones. */
+  readonly queued?: QueuedWrite;
+  readonly onSize?: ((bytes: number) => void) | undefined;
   /** The next poll follows anyway. Probes for each of them would congest a slow link. */
   readonly isPoll?: boolean;
 }
@@ -58,6 +64,8 @@ interface Transfer {
   setbacks: number;
   /** The latest attempt is in a transfer, or lost its connection during one. */
   isRunning?: boolean;
+  /** The key that the latest attempt has named. */
+  predecessor?: string | undefined;
 }
 
 interface ExchangeOptions {
@@ -117,7 +125,7 @@ export class HttpExchange {
   }
 
   #send(request: SqlRequest): Promise<ResponseBody> {
-    const { limits, key } = request;
+    const { limits, key, queued } = request;
     return new Promise((resolve, reject) => {
       if (this.closed) throw clientClosed('not-applied');
       const protocol: HttpProtocol<ResponseBody> = {
@@ -133,6 +141,10 @@ export class HttpExchange {
             return error.outcome === 'not-applied' && key.fallBack()
               ? [0, 0]
               : refusedInDoubt(error);
+          // Below feature level 8, a node refuses the field.
+          const isUnknownField = transfer.predecessor && error.code === 'BAD_REQUEST';
+          if (isUnknownField) queued!.stopPipelining();
+          if (isUnknownField || isOutOfOrder(error)) return [0, 0];
           if (!isTransient) return error;
           if (transfer.url) this.#nodes.leave(transfer.url);
           return RETRY_MS;
@@ -144,15 +156,25 @@ export class HttpExchange {
       };
       const call = new HttpCall(protocol, resolve, reject);
       const transfer: Transfer = { call, tokens: protocol.token, setbacks: 0 };
+      if (queued && limits.waitForLongWrites) queued.restartTimeout = () => call.restartTimeout();
       call.start();
     });
   }
 
   async #attempt(
-    { path, body, limits, key, isPoll }: SqlRequest,
+    { path, body, limits, key, queued, onSize, isPoll }: SqlRequest,
     transfer: Transfer,
     attempt: Attempt,
   ): Promise<ResponseBody> {
+    const turn = queued?.turn();
+    if (turn) {
+      attempt.isSent = false;
+      await turn;
+      if (attempt.isOver) throw clientClosed('not-applied');
+      attempt.isSent = true;
+    }
+    const predecessor = queued?.previous?.key;
+    transfer.predecessor = predecessor;
     const { call } = transfer;
     const clock = this.#clock;
     const nodes = this.#nodes;
@@ -160,7 +182,7 @@ export class HttpExchange {
     const url = nodes.next();
     // A node restarts its own default timeout during a long write.
     const timeoutMs = key && limits.waitForLongWrites ? undefined : nodeTimeoutMs(call.leftMs);
-    const sent = body && jsonText({ ...body, timeoutMs });
+    const sent = body && jsonText({ ...body, timeoutMs, predecessor });
     const bytes = sent?.length ?? 0;
     // With other nodes to try, this one may hand the call back.
     const failover = nodes.urls.length > 1 ? '; failover=1' : '';
@@ -168,6 +190,7 @@ export class HttpExchange {
     const headers: Record<string, string> = { 'content-type': JSON_TYPE, accept };
     if (attempt.token !== undefined) headers['authorization'] = bearerHeader(attempt.token);
     if (key) headers['idempotency-key'] = key.forAttempt(bytes, limits.timeoutMs);
+    queued?.sent(headers['idempotency-key']);
     const outcome = key ? 'unknown' : 'not-applied';
     let uploadsUntil = uploadEnd(clock, bytes);
     const silence = watchRequest({
@@ -185,12 +208,16 @@ export class HttpExchange {
         nodes.leaveSilent(url, reachable);
       },
     });
+    function restartTimeouts(): void {
+      call.restartTimeout();
+      queued?.progressed();
+    }
     let hasProgressed = false;
     function progressed(): void {
       hasProgressed = true;
       transfer.isRunning = true;
       if (!uploadsUntil) silence.restart(PAUSE_MS);
-      if (limits.waitForLongWrites && transfer.setbacks < MAX_SETBACKS) call.restartTimeout();
+      if (limits.waitForLongWrites && transfer.setbacks < MAX_SETBACKS) restartTimeouts();
     }
     transfer.url = url;
     transfer.isRunning = uploadsUntil > 0;
@@ -198,7 +225,7 @@ export class HttpExchange {
     if (limits.waitForLongWrites && (key || uploadsUntil))
       this.#pollStatus(attempt, limits, (status) => {
         if (status['longWrite']) {
-          call.restartTimeout();
+          restartTimeouts();
           silence.restart();
         } else if (status['leader'] && clock.monotonicMs() < uploadsUntil && nodes.next() === url) {
           progressed();
@@ -225,6 +252,8 @@ export class HttpExchange {
     }
     transfer.isRunning = false;
     const parsed = await bodyOf(response, text, url, outcome);
+    const size = response.headers.get(SIZE_HEADER);
+    if (size) onSize?.(Number(size));
     if (attempt.issued && hasForbiddenStatement(parsed))
       (transfer.tokens as TokenSource).recheck(attempt.issued);
     return parsed;

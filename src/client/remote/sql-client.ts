@@ -9,7 +9,6 @@ import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { checkLock } from '../../wire/modules/locks/fencing.ts';
 import type { Statement } from '../../wire/operation.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
-import type { Params } from '../../wire/value.ts';
 import { actionArguments } from '../action-arguments.ts';
 import {
   ACT_OPTIONS,
@@ -18,6 +17,8 @@ import {
   checkOptions,
   createCallLimits,
   EXECUTE_OPTIONS,
+  ON_SIZE,
+  type SizeListener,
   STATEMENT_FIELDS,
   statementText,
   TXN_OPTIONS,
@@ -41,6 +42,7 @@ import { toExecuteResult, wantsArrays, withoutPosition } from '../results.ts';
 import { checkIntegers } from '../rows.ts';
 import { requireApis } from '../web-apis.ts';
 import { plainClock } from './http/clock.ts';
+import { createWriteQueue } from './http/write-queue.ts';
 import {
   columnsFromJson,
   jsonParams,
@@ -82,6 +84,8 @@ export interface SqlClientOptions {
   readonly fetch?: typeof fetch | undefined;
 }
 
+type Body = { readonly [name: string]: unknown };
+
 /** A write without this keyword returns no rows. */
 const RETURNING = /returning/i;
 /** The HTTP API refuses empty writes. These replace them, so that the node still checks the token, guard and lock. */
@@ -91,7 +95,7 @@ const EMPTY_SCRIPT = ';';
 /**
  * Creates a small SQL-only client that sends each call as an HTTP request. Use it where bundle size
  * or cold start matters. It retries writes with an idempotency key, so each is applied at most
- * once. Throws `BAD_REQUEST` for an unknown option, if `urls` is empty, or if they select different databases.
+ * once, and in call order. Throws `BAD_REQUEST` for an unknown option, if `urls` is empty, or if they select different databases.
  *
  * @example
  * import { connectSql } from 'quorlite/client/sql';
@@ -121,11 +125,11 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
   const database = databaseOfUrls(nodes);
   const exchange = new HttpExchange({ urls: nodes, token, fetch }, clock);
   const callLimits = createCallLimits(timeoutMs);
-  /** False once a node has rejected the `format` field. */
+  const enqueue = createWriteQueue();
 
   async function query(request: DriverQuery, limits: CallLimits): Promise<DriverResult> {
     const { sql, consistency, minIndex } = request;
-    const params = await encodeParams(request.params, limits);
+    const params = await whenReady(dates.params(request.params, limits), jsonParams);
     const floor = minIndex ?? (consistency === 'session' ? exchange.index : 0);
     const position = floor > 0 ? { minIndex: floor, history: exchange.history || undefined } : {};
     const body = { sql, params, consistency, ...position };
@@ -152,27 +156,28 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
   const reads = createReads(driver, integers, callLimits);
 
   /**
-   * Encodes parameters as JSON. Without a Date this is synchronous, so later changes by the caller
-   * have no effect.
+   * Callers must not await before this, because it takes the write's place in the queue. With `format: 'objects'`, the node
+   * rejects duplicate column names before it writes.
    */
-  function encodeParams(params: Params | undefined, limits: CallLimits): unknown {
-    const dated = dates.params(params, limits);
-    return dated instanceof Promise ? dated.then(jsonParams) : jsonParams(dated);
-  }
-
-  /** With `format: 'objects'`, the node rejects duplicate column names before it writes. */
   async function write<T>(
     path: string,
     texts: readonly string[],
-    body: { readonly [name: string]: unknown },
-    options: ExecuteOptions | undefined,
+    body: Body | Promise<Body>,
+    options: (ExecuteOptions & SizeListener) | undefined,
     read: (response: ResponseBody) => T,
   ): Promise<T> {
     const key = keys();
     const limits = callLimits(options);
     const returnsObjects = !wantsArrays(options) && texts.some((sql) => RETURNING.test(sql));
-    const request = returnsObjects ? { ...body, format: 'objects' } : body;
-    return exchange.json({ path, body: request, limits, key }, read);
+    const queued = enqueue();
+    try {
+      const fields = body instanceof Promise ? await body : body;
+      const request = returnsObjects ? { ...fields, format: 'objects' } : fields;
+      const onSize = options?.[ON_SIZE];
+      return await exchange.json({ path, body: request, limits, key, queued, onSize }, read);
+    } finally {
+      queued.finish();
+    }
   }
 
   function executed<T>(
@@ -201,8 +206,11 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
       checkOptions('execute', options, EXECUTE_OPTIONS);
       const { sql, params } = statementText(text, given);
       if (options?.lock !== undefined) return executeWithLock<T>({ sql, params }, options);
-      const json = await encodeParams(params, callLimits(options));
-      const body = { sql, params: json, slow: options?.slow };
+      const body = whenReady(dates.params(params, callLimits(options)), (dated) => ({
+        sql,
+        params: jsonParams(dated),
+        slow: options?.slow,
+      }));
       return write('/v1/execute', [sql], body, options, (response) =>
         executed<T>(statementFromJson(response), response.index, options),
       );
@@ -212,13 +220,16 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
       const lock = checkLock(options?.lock, database);
       const given = statements as readonly Statement[];
       for (const one of given) if ('sql' in one) checkOptions('a statement', one, STATEMENT_FIELDS);
-      const dated = dates.statements(given, callLimits(options));
-      const list = (dated instanceof Promise ? await dated : dated).map(jsonStatement);
       const texts = given.map(({ sql }) => sql);
-      const sent = list.length > 0 ? list : EMPTY_TXN;
-      const body = { statements: sent, guard: options?.guard, slow: options?.slow, lock };
+      const isEmpty = texts.length === 0;
+      const body = whenReady(dates.statements(given, callLimits(options)), (dated) => ({
+        statements: isEmpty ? EMPTY_TXN : dated.map(jsonStatement),
+        guard: options?.guard,
+        slow: options?.slow,
+        lock,
+      }));
       return write('/v1/txn', texts, body, options, ({ results, index }) =>
-        statementsFromJson(sent === EMPTY_TXN ? [] : results).map((one) =>
+        statementsFromJson(isEmpty ? [] : results).map((one) =>
           executed<T>(one as StatementResult, index, options),
         ),
       );
@@ -251,4 +262,9 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
     },
   };
   return client;
+}
+
+/** Without a Date, parameters are encoded synchronously, so later changes by the caller have no effect. */
+function whenReady<T, R>(dated: T | Promise<T>, encode: (dated: T) => R): R | Promise<R> {
+  return dated instanceof Promise ? dated.then(encode) : encode(dated);
 }

@@ -1,6 +1,7 @@
 /** `connect` in a Worker, through a Durable Object binding or to a remote cluster. */
 
 import type { Client, SharingDefinition } from '../../client/contract.ts';
+import type { QueuedWrite } from '../../client/remote/http/write-queue.ts';
 import { checkTarget } from '../../client/remote/remote-client.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { shortLivedClient } from '../../client/remote/short-lived/client.ts';
@@ -61,11 +62,12 @@ export function connect<S extends SharingDefinition = SharingDefinition>(
   return connectObserved(target, options, (response) => response);
 }
 
-/** Like `connect`, but each response of the object passes through `observe`. */
+/** Like `connect`, but each response of the object passes through `observe`. See `shortLivedClient` for `queued`. */
 export function connectObserved<S extends SharingDefinition = SharingDefinition>(
   target: Parameters<typeof connect>[0],
   options: WorkerConnectOptions,
   observe: (response: Response) => Response,
+  queued?: QueuedWrite,
 ): Client<S> {
   const { node = 1, name, shortLived = false, ...rest } = options;
   if (typeof shortLived !== 'boolean') throw badRequest('shortLived must be true or false');
@@ -104,7 +106,7 @@ export function connectObserved<S extends SharingDefinition = SharingDefinition>
   const url = ORIGIN + nodePath(isStandalone ? STANDALONE : node);
   const bound = { ...rest, followLeader: false };
   return shortLived
-    ? (shortLivedClient(url, fetchThere, bound, createRuntime) as Client<S>)
+    ? (shortLivedClient(url, fetchThere, bound, createRuntime, queued) as Client<S>)
     : (workerClient(checkTarget(url, bound), createRuntime) as Client<S>);
 }
 

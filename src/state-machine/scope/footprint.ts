@@ -94,6 +94,8 @@ export class Footprints {
 
   #beyondIn(sql: string, readonly: boolean): string | null {
     const pragma = pragmaAt(sql);
+    // Metrics show the size too.
+    if (pragma?.name === 'page_count' && this.level >= Since.visiblePageCount) return null;
     if (pragma !== null) return readonly && OF_SCHEMA.test(pragma.name) ? null : 'this PRAGMA';
     const [word = ''] = firstTokens(sql, 0, 1);
     if (!ABOUT_ROWS.test(word)) return word;

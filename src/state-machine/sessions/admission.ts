@@ -238,6 +238,8 @@ export class Admission implements AdmittedEntry {
       if (database !== this.database) throw malformed('a command of another database');
       if (command.extras !== undefined) this.#readExtras(command.extras);
       if (command.order && this.#level < Since.writeOrder) throw malformed('command flags');
+      if (command.key?.predecessor !== undefined && this.#level < Since.keyOrder)
+        throw malformed('command flags');
       return true;
     } catch (error) {
       if (error instanceof QuorliteError) return false;
@@ -294,6 +296,10 @@ export class Admission implements AdmittedEntry {
       }
 
       if (session !== null) this.#checkOrder(session, command, op, resolves);
+      // A deferred write has passed this check, and its predecessor's record may have expired since.
+      const wasDeferred = typeof found?.earlier === 'object' && isDeferred(found.earlier);
+      if (key && !wasDeferred && !this.#cluster.hasPredecessorRun(key, this.database))
+        throw outOfOrder();
       this.scopes[ordinal] =
         scope && admitScope(this.#cluster.tokens, scope, this.#cluster.elapsed);
       // After a refusal the key stays free for another try. The session retains the refusal, because

@@ -96,6 +96,10 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     return this.map.has(mapKey(database, scope, key));
   }
 
+  outcomeOf(database: DatabaseId, scope: string, key: string): KeyRecord['outcome'] | undefined {
+    return this.map.get(mapKey(database, scope, key))?.outcome;
+  }
+
   countOfScope(scope: string): number {
     return this.#perScope.get(scope) ?? 0;
   }

@@ -110,6 +110,12 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
     return record.outcome;
   }
 
+  /** Like `find`, for another write than the one that is being admitted. */
+  outcomeOf(database: DatabaseId, scope: string, key: string): CommandOutcome | number | undefined {
+    const record = this.#running.get(key) ?? this.#stored(key);
+    return record?.database === database && record.scope === scope ? record.outcome : undefined;
+  }
+
   /**
    * Decides on a key without a record. Returns false if it is an ordinary key, and throws `KEY_REFUSED`. The budget is
    * divided among `databases`.

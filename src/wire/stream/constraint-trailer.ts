@@ -5,7 +5,8 @@
  *
  *     list of { uint position, text constraint as JSON }
  *
- * Position 0 is the outcome's own error, and n + 1 is statement n.
+ * Position 0 is the outcome's own error, and n + 1 is statement n. An outcome without errors may have an empty list, followed by
+ * the bytes of its database as a uint.
  */
 
 import type { Constraint } from '../../util/constraint.ts';
@@ -31,9 +32,18 @@ export function mapErrors(
   return { ...outcome, result: { ...result, results } };
 }
 
-/** Writes nothing if no error has a constraint. */
-export function writeConstraintTrailer(out: ByteWriter, outcome: CommandOutcome): void {
-  if (failureOf(outcome) === null) return;
+/** Writes nothing if no error has a constraint, and the size is not given. */
+export function writeConstraintTrailer(
+  out: ByteWriter,
+  outcome: CommandOutcome,
+  databaseBytes?: number,
+): void {
+  if (failureOf(outcome) === null) {
+    if (databaseBytes === undefined) return;
+    out.uint(0);
+    out.uint(databaseBytes);
+    return;
+  }
   const notes: (readonly [place: number, constraint: Constraint])[] = [];
   mapErrors(outcome, (error, position) => {
     if (error.constraint !== undefined) notes.push([position, error.constraint]);

@@ -13,8 +13,6 @@ import { isMigrationRef, type MigrationRef } from '../required-migration.ts';
 import { finishFrame } from './stream.ts';
 
 export const SINGLE_CALL_MEDIA_TYPE = 'application/vnd.quorlite.call';
-/** In the response to a caller with the `admin` right: the bytes of the database `main`, for D1's `meta.size_after`. */
-export const SIZE_HEADER = 'quorlite-database-size';
 
 const MODULE_WRITES = [
   Counters.ADD,
@@ -63,6 +61,8 @@ export interface SingleCall {
   readonly migration: MigrationRef | undefined;
   /** The database that needs the migration, or '' for that of the URL. */
   readonly database: string;
+  /** The key of the write that must run before this one. */
+  readonly predecessor?: string | undefined;
 }
 
 export function writeSingleCall(out: ByteWriter, call: SingleCall): void {
@@ -73,6 +73,7 @@ export function writeSingleCall(out: ByteWriter, call: SingleCall): void {
   out.uint(call.excludedFormats);
   out.text(JSON.stringify(call.migration) ?? '');
   out.text(call.database);
+  if (call.predecessor) out.text(call.predecessor);
 }
 
 /** Refuses trailing fields, because they could be conditions. */
@@ -85,6 +86,7 @@ export function readSingleCall(input: ByteReader, end: number): SingleCall {
     excludedFormats: input.uint(),
     migration: parseMigration(input.text()),
     database: input.text(),
+    predecessor: input.at < end ? input.text() : undefined,
   };
   finishFrame(input, end);
   return call;

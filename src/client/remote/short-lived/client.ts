@@ -3,6 +3,7 @@
 import type { Client } from '../../contract.ts';
 import type { Driver } from '../../driver.ts';
 import { Pauses } from '../driver.ts';
+import type { QueuedWrite } from '../http/write-queue.ts';
 import { runtimeOf } from '../open-dispatcher.ts';
 import { ClientState } from '../per-request/client-state.ts';
 import { perRequestDriver } from '../per-request/driver.ts';
@@ -12,18 +13,22 @@ import { ShortLivedTransport } from './transport.ts';
 
 const TRAITS = { isSticky: true, convertsParams: (): boolean => true };
 
-/** `send` and the runtimes must reach the same node. `url` must not name a database. Throws `BAD_REQUEST`. */
+/**
+ * `send` and the runtimes must reach the same node. `url` must not name a database. With `queued`, the client sends one write,
+ * which takes that place among the writes of other clients. Throws `BAD_REQUEST`.
+ */
 export function shortLivedClient(
   url: string,
   send: typeof fetch,
   options: ConnectOptions,
   createRuntime: () => ClientRuntime = () => runtimeOf(options),
+  queued?: QueuedWrite,
 ): Client {
   const target = checkTarget(url, options);
   const state = new ClientState(options.token);
   function open(runtime: ClientRuntime): Driver {
     const own = { ...target, options: { ...options, runtime } };
-    return driverOn(new ShortLivedTransport(own, send, runtime, state), runtime);
+    return driverOn(new ShortLivedTransport(own, send, runtime, state, queued), runtime);
   }
   return clientOnDriver(perRequestDriver({ traits: TRAITS, createRuntime, open }), options);
 }

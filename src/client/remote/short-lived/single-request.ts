@@ -22,6 +22,7 @@ import {
 } from '../../../wire/stream/single-call.ts';
 import { type FrameVisitor, FrameWriter, readFrames } from '../../../wire/stream/stream.ts';
 import { zoneParameter } from '../../../wire/time-zone-parameter.ts';
+import { isOutOfOrder } from '../../../wire/write-order.ts';
 import type { CallLimits } from '../../driver.ts';
 import { asClientError, callFetch, LocalError } from '../../local-error.ts';
 import type { Call } from '../calls.ts';
@@ -29,6 +30,7 @@ import { problemIn } from '../diagnose-url.ts';
 import type { Attempt } from '../http/attempt.ts';
 import { HttpCall, type HttpProtocol } from '../http/call.ts';
 import type { Effect } from '../http/outcome.ts';
+import type { QueuedWrite } from '../http/write-queue.ts';
 import { errorFromProblem } from '../http-json.ts';
 import type { RemoteLimits } from '../limits.ts';
 import type { ClientState } from '../per-request/client-state.ts';
@@ -67,6 +69,8 @@ export interface SingleCallPlan {
   readonly migration: MigrationRef | undefined;
   /** The formats on which the call's bytes depend. */
   readonly varying: Formats;
+  /** The place of a write among those of other clients. */
+  readonly queued?: QueuedWrite | undefined;
   /** The call in the owner's formats, or in the default ones while those are unknown. */
   create(): Call;
   /** Continues on a connection, with the time that is left. */
@@ -134,11 +138,16 @@ export class SingleRequest implements FrameVisitor, HttpProtocol<void> {
     this.#error = undefined;
     this.#failure = undefined;
     attempt.isSent = false;
+    const { queued } = this.#plan;
+    const turn = queued?.turn();
+    if (turn) await turn;
+    if (attempt.isOver) return;
     const headers: Record<string, string> = { 'content-type': SINGLE_CALL_MEDIA_TYPE };
     if (timeZone !== undefined) headers['accept'] = `*/*${zoneParameter(timeZone)}`;
     if (attempt.token !== undefined) headers['authorization'] = bearerHeader(attempt.token);
     const init = { method: 'POST', headers, body: this.#encode() };
     attempt.isSent = true;
+    queued?.sent(this.#key);
     try {
       const response = await callFetch(fetch, url, init, this.#loop.outcome);
       if (!this.#isAwaited) await response.body?.cancel();
@@ -188,6 +197,7 @@ export class SingleRequest implements FrameVisitor, HttpProtocol<void> {
       excludedFormats: formats === null ? this.#plan.varying : 0,
       migration: this.#plan.migration,
       database: database?.name ?? '',
+      predecessor: this.#plan.queued?.previous?.key,
     });
     frames.end();
     frames.begin(this.#call.frame, 1);
@@ -264,6 +274,7 @@ export class SingleRequest implements FrameVisitor, HttpProtocol<void> {
     if (token instanceof TokenSource && errors?.some((one) => lacksRight(one)))
       token.recheck(this.#attempt!.issued!);
     if (progress.type !== 'failed') this.#close();
+    else if (isOutOfOrder(progress.error)) this.#failed(progress.error, { retryMs: [0, 0] });
     else this.#failed(progress.error, progress.decided ? 'recorded' : undefined);
   }
 

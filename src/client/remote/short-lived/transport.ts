@@ -17,6 +17,7 @@ import type { CallLimits, Driver, DriverQuery, WriteOutcome } from '../../driver
 import { asClientError } from '../../local-error.ts';
 import { JsonCall, ReadCall, WriteCall } from '../calls.ts';
 import { queryHeader } from '../driver.ts';
+import type { QueuedWrite } from '../http/write-queue.ts';
 import type { RemoteLimits } from '../limits.ts';
 import { openDispatcher } from '../open-dispatcher.ts';
 import type { ClientState } from '../per-request/client-state.ts';
@@ -47,6 +48,7 @@ export class ShortLivedTransport implements RequestOwner {
   readonly state: ClientState;
   readonly #target: ConnectTarget;
   readonly #migration: MigrationRef | undefined;
+  readonly #queued: QueuedWrite | undefined;
   #connection: Driver | null = null;
   /** Only a session orders writes, so they wait while an earlier one is outside it. */
   #heldWrites: WaitingCalls | null = null;
@@ -54,7 +56,13 @@ export class ShortLivedTransport implements RequestOwner {
   #isReleasing = false;
   #isClosed = false;
 
-  constructor(target: ConnectTarget, send: typeof fetch, clock: ClientClock, state: ClientState) {
+  constructor(
+    target: ConnectTarget,
+    send: typeof fetch,
+    clock: ClientClock,
+    state: ClientState,
+    queued?: QueuedWrite,
+  ) {
     const { token, migration } = target.options;
     this.url = target.urls[0] + STREAM_PATH;
     this.fetch = send;
@@ -65,6 +73,7 @@ export class ShortLivedTransport implements RequestOwner {
     this.state = state;
     this.#target = target;
     this.#migration = migration;
+    this.#queued = queued;
   }
 
   /** It is opened on first use. After `close`, it refuses every call. */
@@ -127,11 +136,19 @@ export class ShortLivedTransport implements RequestOwner {
       this.connection.write((out) => out.raw(this.#bytesOf(encodings)), left, done, code);
       this.#releaseWrites();
     };
+    const connect = (left: CallLimits): void =>
+      this.#withFormats(encodings, true, left, sendInSession, fail);
     const plan: SingleCallPlan = {
       migration: this.#migration,
+      queued: this.#queued,
       varying: encodings.varying,
       create: () => new WriteCall(this.#bytesOf(encodings), false, finish),
-      useConnection: (left) => this.#withFormats(encodings, true, left, sendInSession, fail),
+      useConnection: (left) => {
+        // A write in a session cannot name a key as its predecessor.
+        const turn = this.#queued?.turn(true);
+        if (turn) turn.then(() => connect(left)).catch((error) => fail(asClientError(error)));
+        else connect(left);
+      },
     };
     const bytes = encodings.bytes[0]!;
     const fits = bytes.length <= MAX_CALL_BYTES && limits.timeoutMs <= SHORT_KEY_RETRY_MS;

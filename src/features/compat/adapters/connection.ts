@@ -1,4 +1,10 @@
-import { checkOptions, createCallLimits, freshness } from '../../../client/call-options.ts';
+import {
+  checkOptions,
+  createCallLimits,
+  freshness,
+  ON_SIZE,
+  type SizeListener,
+} from '../../../client/call-options.ts';
 import type {
   AsArrays,
   CallOptions,
@@ -112,9 +118,12 @@ export class Connection implements Runner {
   readonly options: AdapterOptions;
   readonly #run: Client['run'];
   readonly #forRun: AsArrays<RunOptions>;
-  readonly #forWrites: AsArrays<ExecuteOptions>;
+  readonly #forWrites: AsArrays<ExecuteOptions> & SizeListener;
 
-  constructor(client: AnyClient, options: AdapterOptions & { readonly minIndex?: number }) {
+  constructor(
+    client: AnyClient,
+    options: AdapterOptions & SizeListener & { readonly minIndex?: number },
+  ) {
     if (typeof client?.queryRaw !== 'function') {
       throw badRequest('an adapter needs a client: pass connect(urls) or node.client');
     }
@@ -124,6 +133,7 @@ export class Connection implements Runner {
     this.#run = createRun(client.queryRaw, client.execute, 'auto');
     this.#forWrites = { timeoutMs, waitForLongWrites, slow, format: 'arrays' };
     this.#forRun = { ...this.#forWrites, consistency, minIndex };
+    if (options[ON_SIZE]) this.#forWrites = { ...this.#forWrites, [ON_SIZE]: options[ON_SIZE] };
   }
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {

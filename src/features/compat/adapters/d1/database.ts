@@ -33,7 +33,7 @@ class D1Queries {
     if (!Array.isArray(list) || !list.every((one) => typeof one?.statement === 'string')) {
       throw d1Error('D1_TYPE_ERROR', 'batch expects an array of prepared statements');
     }
-    return (await this.executor.send(list)).map(toD1Result<T>);
+    return (await this.executor.send(list, true)).map(toD1Result<T>);
   }
 }
 
@@ -89,16 +89,20 @@ export class D1Database extends D1Queries {
  * refused, which can precede a syntax error.
  */
 async function runScript(executor: Executor, sql: string): Promise<number> {
-  try {
-    return await executor.script(sql);
-  } catch (error) {
-    if (!sql.includes('\n') || !(isSyntaxError(error) || isRefusal(error))) throw error;
-    const lines = sql.split('\n').filter((line) => skipBlank(line, 0, true) < line.length);
-    const results = await executor
-      .atomically(lines.flatMap((statement) => statementsOf({ statement, params: [] })))
-      .catch((second) => Promise.reject(isSyntaxError(second) ? error : second));
-    return results.length;
-  }
+  const count = executor.script(sql);
+  if (typeof sql !== 'string' || !sql.includes('\n')) return count;
+  // It can fail before the call below starts.
+  count.catch(() => {});
+  return executor.asOneWrite((own) => count.catch((error) => runLines(own, sql, error)));
+}
+
+async function runLines(executor: Executor, sql: string, error: unknown): Promise<number> {
+  if (!isSyntaxError(error) && !isRefusal(error)) throw error;
+  const lines = sql.split('\n').filter((line) => skipBlank(line, 0, true) < line.length);
+  const { results } = await executor
+    .atomically(lines.flatMap((statement) => statementsOf({ statement, params: [] })))
+    .catch((second) => Promise.reject(isSyntaxError(second) ? error : second));
+  return results.length;
 }
 
 function isRefusal(error: unknown): boolean {

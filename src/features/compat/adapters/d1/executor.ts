@@ -20,12 +20,15 @@ import {
 } from '../connection.ts';
 import { bindingOfCall, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
-import type { ClientSource } from './client-source.ts';
+import type { CallClient, ClientSource } from './client-source.ts';
 import { Counters } from './counters.ts';
 import { throwAsD1 } from './errors.ts';
+import { sendWithSize } from './size.ts';
 
 /** Limit per call, because each double-quoted string costs a request. */
 const DOUBLE_QUOTED_MAX = 100;
+/** Makes a source order a call as a write. It is never sent. */
+const ANY_WRITE: OrmStatement = { sql: 'DELETE', params: [] };
 
 /** Options of `d1`. */
 export interface D1Options extends StatementDefaults {
@@ -56,7 +59,7 @@ export type D1Meta = {
   rows_read: number;
   /** The same as `changes`. */
   rows_written: number;
-  /** The size of the database in bytes. It is 0 unless `d1` has a binding and the API secret or an `admin` token. */
+  /** The size of the database in bytes after the call. It is `NaN` if the call has succeeded, but the size could not be read. */
   size_after: number;
 };
 
@@ -67,6 +70,12 @@ export interface Bound {
 
 export interface StatementOutput extends Pick<ArrayResult, 'columns' | 'rows'> {
   readonly meta: D1Meta;
+}
+
+interface Executed {
+  readonly results: ArrayResult[];
+  /** The size of the database afterwards, or NaN. */
+  readonly bytes: number;
 }
 
 export class Executor {
@@ -95,24 +104,40 @@ export class Executor {
 
   /** Runs one call of the application. */
   withConnection<T>(
-    call: (connection: Connection) => Promise<T>,
+    call: (connection: Connection, given: CallClient) => Promise<T>,
     statements?: readonly OrmStatement[],
+    mayRewrite?: boolean,
   ): Promise<T> {
     const options = this.#isSession ? this.#sessionOptions() : this.#options;
-    return this.#source.withClient((client) => call(new Connection(client, options)), statements);
+    return this.#source.withClient(
+      (given) => call(new Connection(given.client, options), given),
+      statements,
+      mayRewrite,
+    );
   }
 
-  /** Runs the statements atomically, and returns one result for each. */
-  async send(list: readonly Bound[]): Promise<StatementOutput[]> {
+  /** Runs `call` in the place of one write, so that later writes also wait for those that it has not sent yet. */
+  asOneWrite<T>(call: (executor: Executor) => Promise<T>): Promise<T> {
+    const run = ({ client }: CallClient): Promise<T> => {
+      const source: ClientSource = { withClient: (inner) => inner({ client }) };
+      const executor = new Executor(source, this.#options, false);
+      executor.#counters = this.#counters;
+      return call(executor);
+    };
+    return this.#source.withClient(run, [ANY_WRITE], true);
+  }
+
+  /** Runs the statements atomically, and returns one result for each. Only with `needsSize` does their `meta` have the size. */
+  async send(list: readonly Bound[], needsSize: boolean): Promise<StatementOutput[]> {
     const start = performance.now();
     try {
       const groups = list.map((bound) => statementsOf(bound, this.#options.dialect));
-      const results = await this.atomically(groups.flat());
+      const { results, bytes } = await this.atomically(groups.flat(), needsSize && list.length > 0);
       const duration = performance.now() - start;
       let end = 0;
       return groups.map((group) => {
         end += group.length;
-        return this.#toResult(group, results.slice(end - group.length, end), duration);
+        return this.#toResult(group, results.slice(end - group.length, end), duration, bytes);
       });
     } catch (error) {
       throwAsD1(error, 'D1_ERROR');
@@ -120,27 +145,37 @@ export class Executor {
   }
 
   /** Runs single statements in one transaction. */
-  async atomically(given: OrmStatement[]): Promise<ArrayResult[]> {
-    if (this.#options.dialect !== 'd1')
-      return this.withConnection((connection) => this.#run(connection, given), given);
+  async atomically(given: OrmStatement[], needsSize: boolean = false): Promise<Executed> {
+    const { dialect, doubleQuotedStrings } = this.#options;
+    let bytes = Number.NaN;
+    const run = (statements: OrmStatement[], prefix: string | null): Promise<ArrayResult[]> => {
+      const call = async (connection: Connection, client: CallClient): Promise<ArrayResult[]> => {
+        const send = (on: Connection) => this.#run(on, statements, prefix, client.onSent);
+        if (!needsSize) return send(connection);
+        const sized = await sendWithSize(connection, statements, send, client.reportedSize);
+        bytes = sized.bytes;
+        return sized.results;
+      };
+      return this.withConnection(call, statements, doubleQuotedStrings);
+    };
+    if (dialect !== 'd1') return { results: await run(given, null), bytes };
     const texts = fromD1(given.map(({ sql }) => (given.length > 1 ? withoutOptimize(sql) : sql)));
     const statements = given.map(({ params }, at) => ({ sql: texts[at]!, params }));
     const prefix = this.#counters.prefixOf(texts);
-    const call = async (connection: Connection): Promise<ArrayResult[]> => {
-      if (prefix === null) return this.#run(connection, statements);
-      const prefixed = [{ sql: prefix, params: [] }, ...statements];
-      const send = texts.every(mayRead) ? sendAsWrite : runStatements;
-      return (await this.#run(connection, prefixed, send).catch(throwWithoutPrefix)).slice(1);
-    };
-    return this.#counters.track(texts, () => this.withConnection(call, statements));
+    return { results: await this.#counters.track(texts, () => run(statements, prefix)), bytes };
   }
 
   /** Runs a script in one transaction, and returns the number of its statements. */
   async script(sql: string): Promise<number> {
     const run = (text: string): Promise<number> =>
       this.withConnection(
-        (connection) => connection.script(text),
-        [{ sql: String(text), params: [] }],
+        (connection, { onSent }) => {
+          const count = connection.script(text);
+          onSent?.();
+          return count;
+        },
+        // A script is a write, whatever its first statement is.
+        [ANY_WRITE, { sql: String(text), params: [] }],
       );
     if (this.#options.dialect !== 'd1') return run(sql);
     const texts = fromD1(splitScript(sql).map(withoutOptimize));
@@ -151,11 +186,14 @@ export class Executor {
     });
   }
 
+  /** `prefix` is a statement that runs first, and has no result. */
   async #run(
     connection: Connection,
-    statements: OrmStatement[],
-    send: typeof runStatements = runStatements,
+    given: OrmStatement[],
+    prefix: string | null,
+    onSent: CallClient['onSent'],
   ): Promise<ArrayResult[]> {
+    let statements = prefix === null ? given : [{ sql: prefix, params: [] }, ...given];
     if (statements.some(({ params }) => hasWholeNumber(params))) {
       const known = bindingOfCall(connection);
       const binding = typeof known === 'string' ? known : await known;
@@ -164,13 +202,16 @@ export class Executor {
         params: bindNumbers(params, binding),
       }));
     }
+    const mustWrite = prefix !== null && given.every(({ sql }) => mayRead(sql));
     const most = this.#options.doubleQuotedStrings ? DOUBLE_QUOTED_MAX : 0;
-    return retry(
-      () => send(connection, statements),
+    const results = retry(
+      () => (mustWrite ? sendAsWrite : runStatements)(connection, statements),
       ({ error, attempts }) => {
         if (attempts > most || !requote(statements, error)) throw error;
       },
     );
+    onSent?.();
+    return prefix === null ? results : (await results.catch(throwWithoutPrefix)).slice(1);
   }
 
   #sessionOptions(): D1Options & { readonly minIndex: number } {
@@ -182,6 +223,7 @@ export class Executor {
     group: readonly OrmStatement[],
     results: readonly ArrayResult[],
     duration: number,
+    bytes: number,
   ): StatementOutput {
     const { columns, rows, index } = results.at(-1)!;
     let changes = 0;
@@ -197,7 +239,7 @@ export class Executor {
       changed_db: changes > 0 || group.some(changesSchema),
       rows_read: rows.length,
       rows_written: changes,
-      size_after: this.#source.databaseBytes(),
+      size_after: bytes,
     };
     return { columns, rows, meta };
   }

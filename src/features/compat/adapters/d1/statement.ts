@@ -44,7 +44,7 @@ export class D1PreparedStatement {
   first<T = unknown>(column: string): Promise<T | null>;
   first<T = Record<string, unknown>>(): Promise<T | null>;
   async first(column?: string): Promise<unknown> {
-    const answer = await this.answer().catch((error) => this.onlyFirstRow(error));
+    const answer = await this.answer(false).catch((error) => this.onlyFirstRow(error));
     const [row] = toD1Result<Record<string, unknown>>({
       ...answer,
       rows: answer.rows.slice(0, 1),
@@ -58,12 +58,12 @@ export class D1PreparedStatement {
 
   /** Runs the statement, and returns its rows and statistics. */
   async run<T = Record<string, unknown>>(): Promise<D1Result<T>> {
-    return toD1Result(await this.answer());
+    return toD1Result(await this.answer(true));
   }
 
   /** The same as `run`. */
   async all<T = Record<string, unknown>>(): Promise<D1Result<T>> {
-    return toD1Result(await this.answer());
+    return toD1Result(await this.answer(true));
   }
 
   /**
@@ -73,7 +73,7 @@ export class D1PreparedStatement {
   raw<T = unknown[]>(options: { columnNames: true }): Promise<[string[], ...T[]]>;
   raw<T = unknown[]>(options?: { columnNames?: false }): Promise<T[]>;
   async raw(options?: { columnNames?: boolean }): Promise<unknown[]> {
-    const { columns, rows } = await this.answer();
+    const { columns, rows } = await this.answer(false);
     const names = options?.columnNames ? [columns.map(({ name }) => name)] : [];
     return [...names, ...rows.map(toD1Row)];
   }
@@ -84,11 +84,11 @@ export class D1PreparedStatement {
     const isTooLarge = isClientError(cause) && cause.code === 'RESULT_TOO_LARGE';
     const statement = isTooLarge ? limitedToOneRow(this.statement) : null;
     if (statement === null) throw error;
-    return (await this.executor.send([{ statement, params: this.params }]))[0]!;
+    return (await this.executor.send([{ statement, params: this.params }], false))[0]!;
   }
 
-  private async answer(): Promise<StatementOutput> {
-    return (await this.executor.send([this]))[0]!;
+  private async answer(needsSize: boolean): Promise<StatementOutput> {
+    return (await this.executor.send([this], needsSize))[0]!;
   }
 }
 

@@ -55,12 +55,17 @@ function sqlOnly(client: Client): Client {
 }
 
 function driverOf(address: Address, options: RqliteOptions): Driver {
-  let rqlite: Rqlite | undefined;
+  let rqlite: Promise<Rqlite> | undefined;
 
-  async function load(): Promise<Rqlite> {
-    if (rqlite) return rqlite;
-    const { Rqlite } = await import('./rqlite.ts');
-    rqlite ??= new Rqlite(address, options);
+  /** Calls share the promise, so that they keep their order. */
+  function load(): Promise<Rqlite> {
+    rqlite ??= import('./rqlite.ts').then(
+      ({ Rqlite }) => new Rqlite(address, options),
+      (error) => {
+        rqlite = undefined;
+        throw error;
+      },
+    );
     return rqlite;
   }
 

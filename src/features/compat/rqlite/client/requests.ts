@@ -1,7 +1,7 @@
 /**
  * rqlite's requests, with discovery and redirects, as a protocol of the HTTP call loop. A read is
  * retried until its timeout. A write is retried only if it was certainly not applied, because
- * rqlite does not deduplicate retries.
+ * rqlite does not deduplicate retries. Nor does it order requests, so a write waits until the earlier ones have finished.
  */
 
 import { toBase64 } from '@exodus/bytes/base64.js';
@@ -18,6 +18,7 @@ import {
   watchRequest,
 } from '../../../../client/remote/http/probes.ts';
 import type { SilenceWatch } from '../../../../client/remote/http/silence.ts';
+import { createWriteQueue, type QueuedWrite } from '../../../../client/remote/http/write-queue.ts';
 import type { ClientClock } from '../../../../client/remote/runtime.ts';
 import { TokenSource } from '../../../../client/remote/token-source.ts';
 import { responseText } from '../../../../client/response-text.ts';
@@ -43,6 +44,8 @@ const MAX_REDIRECTS = 3;
 const FORWARD_MS = 30_000;
 /** `fetch` does not report the progress of an upload, so a default timeout allows for this rate. */
 const UPLOAD_BYTES_PER_MS = 32;
+/** While writes succeed, the default timeouts of the waiting ones restart at this interval. */
+const PROGRESS_MS = 250;
 /** Responses that may restart a call's timeout. A transfer that keeps starting over would never finish. */
 const MAX_TRANSFERS = 3;
 /** The errors of Node.js, Deno and Bun for a connection that was never established. */
@@ -58,6 +61,7 @@ const NOT_CONNECTED = [
 /** The state of a call across its attempts. */
 interface RunningRequest extends RqliteRequest {
   readonly call: HttpCall<RqliteResponse>;
+  readonly queued: QueuedWrite | undefined;
   /** Returns what to call at each part of a successful response. */
   receive(): () => void;
 }
@@ -74,6 +78,8 @@ export class Exchange {
   readonly #linearizable = new Set<string>();
   /** Each ends a running call or discovery request. */
   readonly #running = new Set<() => void>();
+  readonly #enqueue = createWriteQueue();
+  #progressedAt = -Infinity;
   #forwardsUntil = 0;
   #isClosed = false;
 
@@ -96,6 +102,7 @@ export class Exchange {
     const uploadMs = isDefault ? (given.body?.length ?? 0) / UPLOAD_BYTES_PER_MS : 0;
     let transfers = 0;
     let close!: () => void;
+    const queued = given.writes ? this.#enqueue() : undefined;
     const response = new Promise<RqliteResponse>((resolve, reject) => {
       const protocol: HttpProtocol<RqliteResponse> = {
         clock: this.#clock,
@@ -112,12 +119,25 @@ export class Exchange {
       const call = new HttpCall(protocol, resolve, reject);
       const receive = (): (() => void) =>
         isDefault && transfers++ < MAX_TRANSFERS ? () => call.restartTimeout() : () => {};
-      const request = { ...given, call, receive };
+      const request = { ...given, call, queued, receive };
+      // A backlog is no reason to fail, as long as it moves.
+      if (queued && isDefault) queued.restartTimeout = () => call.restartTimeout();
       close = () => call.fail(clientClosed(call.outcome));
       this.#running.add(close);
       call.start();
     });
-    return response.finally(() => this.#running.delete(close));
+    try {
+      const result = await response;
+      // Not after each write, which would take quadratic time.
+      if (queued?.next && this.#clock.monotonicMs() - this.#progressedAt >= PROGRESS_MS) {
+        this.#progressedAt = this.#clock.monotonicMs();
+        queued.progressed();
+      }
+      return result;
+    } finally {
+      this.#running.delete(close);
+      queued?.finish();
+    }
   }
 
   close(): void {
@@ -130,6 +150,7 @@ export class Exchange {
     const inDoubt = writes ? 'unknown' : 'not-applied';
     for (let redirects = 0; ; redirects++) {
       attempt.isSent = false;
+      await request.queued?.turn(true);
       const url = await this.#greeted(attempt);
       attempt.isSent = true;
       const path = this.#linearizable.has(url)

@@ -13,7 +13,7 @@ import {
 } from '../../../../api/responses.ts';
 import { type AnyRoute, type BodyOf, bodyShape, route } from '../../../../api/route.ts';
 import { formatShape, refuseOversized, statementFields } from '../../../../api/routes/sql.ts';
-import { write } from '../../../../api/write.ts';
+import { predecessorShape, write } from '../../../../api/write.ts';
 import { badRequest } from '../../../../util/error.ts';
 import { integer, isObject, refuse, type Shape } from '../../../../wire/json/shape.ts';
 import { paramsShape, valueShape } from '../../../../wire/json/values.ts';
@@ -41,6 +41,7 @@ export const argsShape: Shape<Params<SqlInput>> = {
 const actionBody = bodyShape([], {
   args: argsShape,
   version: integer('Fail with NOT_READY while the definition is older than this version'),
+  predecessor: predecessorShape,
   timeoutMs: timeoutShape,
   format: formatShape,
 });
