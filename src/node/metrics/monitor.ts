@@ -3,9 +3,11 @@
  * Browser nodes have no monitor.
  */
 
+import type { Answer, Recorded } from '../../state-machine/interactive/transcript.ts';
+import type { StatementProbe } from '../../state-machine/statement-probe.ts';
 import type { NodeTracing, TraceParent } from '../../tracing/contract.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
 import type { Metric, NodeService } from '../contract.ts';
-import type { StatementTotals } from '../reports/totals/statement-totals.ts';
 import { Histogram } from './histogram.ts';
 import { meteredService } from './metered-service.ts';
 import { RequestMeter } from './requests.ts';
@@ -18,6 +20,23 @@ export interface MeteredEndpoint {
   enter(service: NodeService, parent: TraceParent): NodeService;
 }
 
+/** A statement of an interactive transaction. `arrivedAt` is monotonic. */
+export interface TimedStep {
+  readonly statement: Recorded;
+  readonly arrivedAt: number;
+  readonly runMs: number;
+}
+
+/** The statement totals, as transactions and peers use them. Times are monotonic milliseconds. */
+export interface NodeProbe extends StatementProbe {
+  /** A `BEGIN IMMEDIATE` has got the write lock. */
+  begun(database: DatabaseId, arrivedAt: number): void;
+  ranStep(database: DatabaseId, step: TimedStep, answer: Answer): void;
+  /** A holder releases the write lock, for which others have waited. */
+  held(database: DatabaseId, since: number, statements: readonly Recorded[], code?: string): void;
+  list(): Promise<readonly object[]>;
+}
+
 /** The part of the monitor that the replica loop reports to. */
 export type Probes = Pick<Monitor, 'applies' | 'loopDelays' | 'statements' | 'tracing'>;
 
@@ -27,7 +46,7 @@ export class Monitor {
   /** How late the timer of each Raft tick was. */
   readonly loopDelays: Histogram = new Histogram();
   /** Set on servers, once the node has opened. */
-  statements: StatementTotals | undefined;
+  statements: NodeProbe | undefined;
   readonly tracing: NodeTracing | undefined;
   readonly #monotonicMs: () => number;
   readonly #endpoints = new Map<string, MeteredEndpoint>();

@@ -8,7 +8,7 @@ import { amendError, asQuorliteError, type QuorliteError } from '../../util/erro
 import type { LoanGrant } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
-import type { StatementTotals } from '../reports/totals/statement-totals.ts';
+import type { NodeProbe } from '../metrics/monitor.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { isLeaderChange } from '../writes/write-errors.ts';
 import type { SqlOrder } from '../writes/write-queues.ts';
@@ -82,7 +82,7 @@ export class Executor {
     });
   }
 
-  get #probe(): StatementTotals | undefined {
+  get #probe(): NodeProbe | undefined {
     return this.#host.options.monitor?.statements;
   }
 
@@ -196,7 +196,11 @@ export class Executor {
 
   #reportHold(holder: Holder, why: QuorliteError | null): void {
     const hasBlocked = holder.holdsLock && holder.database.lock.hasHadWaiters;
-    if (hasBlocked && holder.startedAt > 0) this.#probe?.held(holder, why?.code);
+    // The node that has borrowed the lock reports its transactions.
+    const isLoan = holder.kind === 'lock' && holder.isLoan;
+    if (!hasBlocked || isLoan || holder.startedAt === 0) return;
+    const statements = holder.kind === 'lock' ? [] : holder.transcript;
+    this.#probe?.held(holder.machine.database.id, holder.startedAt, statements, why?.code);
   }
 
   /**
@@ -240,7 +244,7 @@ export class Executor {
     this.#ids.run(this.#viewsOf(transaction), transaction, statement, (result) => {
       if (result.type === 'ended')
         result = { ...result, answer: withHint(transaction, result.answer) };
-      if (result.answer) this.#probe?.ranStep(transaction, work, result.answer);
+      if (result.answer) this.#probe?.ranStep(transaction.machine.database.id, work, result.answer);
       this.send(transaction, { type: 'ran', result });
     });
   }
@@ -289,7 +293,8 @@ export class Executor {
     // A fast chain goes into one entry. Otherwise the next holder starts in a new event-loop tick, because a thousand
     // transactions may finish together.
     const mustYield = hasWaited && inherited === null;
-    if (holder.kind === 'transaction' && holder.work === null) this.#probe?.begun(holder);
+    if (holder.kind === 'transaction' && holder.work === null)
+      this.#probe?.begun(holder.machine.database.id, holder.arrivedAt);
     this.send(holder, { type: 'granted', snapshot, mustYield });
   }
 

@@ -180,11 +180,12 @@ test('the log names the holder of the lock and not its victim, and metrics show 
     'CREATE TABLE products (id INTEGER PRIMARY KEY, stock); INSERT INTO products VALUES (1, 10)',
   );
   const victim = 'UPDATE products SET stock = stock - ? WHERE id = ?';
-  const tx = await db.begin({ mode: 'immediate' });
+  const tx = await db.begin({ mode: 'immediate', ...LONG });
   await tx.execute('UPDATE products SET stock = 9');
   const waiting = db.execute(victim, [1, 1], LONG);
   await expect.poll(() => metricOf(node, 'write_lock_waiters')).toBe(1);
   skippedMs += SLOW_MS;
+  await expect.poll(() => metricOf(node, 'event_loop_delay_seconds_sum')).toBeGreaterThan(19);
   await tx.commit();
   await waiting;
 
@@ -194,7 +195,6 @@ test('the log names the holder of the lock and not its victim, and metrics show 
   expect(Math.ceil(totalMs + waitMs)).toBeGreaterThanOrEqual(SLOW_MS);
   expect(totalMs).toBeLessThan(SLOW_MS);
   expect((await totalsOf(node, shape))!.lockMs).toBeGreaterThanOrEqual(SLOW_MS);
-  await expect.poll(() => metricOf(node, 'event_loop_delay_seconds_sum')).toBeGreaterThan(19);
   const { stdout } = await runHere(['doctor', node.url, '--token', SECRET]);
   expect(stdout).toMatch(/made other writers wait, 1 ×.*BEGIN; UPDATE products/);
 }, 120_000);

@@ -8,10 +8,9 @@ import type { Platform } from '../../../platform/contract.ts';
 import type { Logger } from '../../../platform/logger.ts';
 import { hasD1Marker } from '../../../sql/d1-marker.ts';
 import { shapeOf } from '../../../sql/shape.ts';
-import type { Answer } from '../../../state-machine/interactive/transcript.ts';
+import type { Answer, Recorded } from '../../../state-machine/interactive/transcript.ts';
 import { type AdmittedEntry, operationOf } from '../../../state-machine/sessions/admission.ts';
 import { isUnresolved } from '../../../state-machine/sessions/deferral.ts';
-import type { StatementProbe } from '../../../state-machine/statement-probe.ts';
 import type { QuorliteError } from '../../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
 import { FLAG_TRANSCRIPT, Op, runsSql } from '../../../wire/operation.ts';
@@ -23,7 +22,7 @@ import {
 } from '../../../wire/result.ts';
 import type { NodeService, QueryRequest, WriteRequest } from '../../contract.ts';
 import { reportedName } from '../../in-database.ts';
-import type { Holder, Transaction, Work } from '../../transactions/holder.ts';
+import type { NodeProbe, TimedStep } from '../../metrics/monitor.ts';
 import { MAX_SQL_LENGTH, shorten, sqlAt, statementOf } from '../statement-text.ts';
 import { costMs, type SlowQuery, worstFirst } from './contract.ts';
 import { hasScan, PLANNED_STATEMENTS, Plans } from './plans.ts';
@@ -51,7 +50,7 @@ export interface TotalsOptions {
   readonly settings: { readonly slowQueryMs: number };
 }
 
-export class StatementTotals implements StatementProbe, ShapeOwner {
+export class StatementTotals implements NodeProbe, ShapeOwner {
   /** The number of lines in the slow query log. */
   slowCount = 0;
   readonly #core: NodeService;
@@ -136,31 +135,26 @@ export class StatementTotals implements StatementProbe, ShapeOwner {
     totals.add(op, ms, rowsOf(resultsOf(outcome)), code, weight);
   }
 
-  /** A statement of an interactive transaction has finished. */
-  ranStep({ machine }: Transaction, { statement, arrivedAt, runMs }: Work, answer: Answer): void {
+  ranStep(database: DatabaseId, { statement, arrivedAt, runMs }: TimedStep, answer: Answer): void {
     const [code, results] = 'code' in answer ? [answer.code, []] : [undefined, answer];
     const sql = sqlAt(statement.bytes, 0, SHAPED_LENGTH);
-    const totals = this.tallyOf(machine.database.id, sql, code === undefined);
+    const totals = this.tallyOf(database, sql, code === undefined);
     totals.add('transaction', runMs, rowsOf(results), code);
     totals.waitMs += Math.max(0, this.now() - arrivedAt - runMs);
   }
 
-  /** A holder releases the write lock, for which others have waited. */
-  held(holder: Holder, code: string | undefined): void {
-    const ms = this.now() - holder.startedAt;
-    // The node that has borrowed the lock reports its transactions.
-    if (holder.kind === 'lock' && holder.isLoan) return;
+  held(database: DatabaseId, since: number, statements: readonly Recorded[], code?: string): void {
+    const ms = this.now() - since;
     if (ms < Math.min(MIN_HELD_MS, this.slowQueryMs)) return;
-    const statements = holder.kind === 'lock' ? [] : holder.transcript.slice(0, HOLDER_STATEMENTS);
-    const texts = statements.map(({ bytes }) => sqlAt(bytes, 0, SHAPED_LENGTH));
-    this.#totalsOf(holder.machine.database.id, ['BEGIN', ...texts], false).held(ms, code);
+    const first = statements.slice(0, HOLDER_STATEMENTS);
+    const texts = first.map(({ bytes }) => sqlAt(bytes, 0, SHAPED_LENGTH));
+    this.#totalsOf(database, ['BEGIN', ...texts], false).held(ms, code);
   }
 
   // Waiting time.
 
-  /** A `BEGIN IMMEDIATE` has got the write lock. */
-  begun({ machine, arrivedAt }: Holder): void {
-    const totals = this.tallyOf(machine.database.id, 'BEGIN IMMEDIATE', true);
+  begun(database: DatabaseId, arrivedAt: number): void {
+    const totals = this.tallyOf(database, 'BEGIN IMMEDIATE', true);
     totals.count++;
     totals.lastAt = this.now();
     totals.waitMs += totals.lastAt - arrivedAt;
