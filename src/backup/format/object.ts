@@ -53,6 +53,8 @@ export interface Position {
 /** Header of a log piece. The position is that of its last entry. */
 export interface PieceHeader extends Position {
   readonly first: LogIndex;
+  /** The time that leaders have spent applying entries since the newest base. It only schedules the next base. */
+  readonly replayMs?: number;
 }
 
 /** Header of a base's manifest. */

@@ -4,6 +4,7 @@
  * that readers need not list all pieces.
  */
 
+import type { Node } from '../../node/node.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Base } from '../format/base.ts';
@@ -33,13 +34,18 @@ export const NOT_MOUNTED = 'the backup directory was not mounted';
 export const OTHER_WRITER = 'another writer has continued it, such as a clone of this cluster';
 
 export interface ChainWriterDeps {
-  readonly node: { now(): number };
+  readonly node: Pick<Node, 'now' | 'replica'>;
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly spool: Spool;
   readonly clusterSpool: ClusterSpool;
   /** Resolves when this node has applied everything that is committed now. */
   catchUp(): Promise<void>;
+}
+
+/** The time that a node has spent running entries. A leader runs a long write in its trial, before the entry. */
+export function workMs({ replica }: Pick<Node, 'replica'>): number {
+  return replica.appliedMs + replica.trialMs;
 }
 
 /** Calls must not overlap. */
@@ -61,6 +67,8 @@ export class ChainWriter {
    * leader may replace it.
    */
   #contested: PieceHeader | null = null;
+  /** The `workMs` at which `base` was cut, had this node been running since. */
+  #workAtBase: number;
   #pieces = 0;
   #pieceBytes = PIECE_BYTES;
   /** First indexes of the newest pieces and the next one, plus the oldest as a fallback. */
@@ -73,7 +81,15 @@ export class ChainWriter {
     this.base = chain.bases.at(-1) ?? null;
     this.#tail = chain.tail;
     this.#starts = [chain.end.index + 1];
+    const isAfterBase = this.base !== null && chain.end.index > this.base.index;
+    const inheritedMs = isAfterBase ? Number(chain.tail?.replayMs) || 0 : 0;
+    this.#workAtBase = workMs(deps.node) - inheritedMs;
     deps.spool.markUploaded(chain.end.index);
+  }
+
+  /** An estimate of the time that the entries since `base` take to replay. */
+  get replayMs(): number {
+    return Math.round(workMs(this.#deps.node) - this.#workAtBase);
   }
 
   /** Ships the log up to `index` at least, unless the chain breaks. */
@@ -110,7 +126,8 @@ export class ChainWriter {
     const { node, store, codec } = this.#deps;
     const [limit, startedAt] = [this.#pieceBytes, node.now()];
     this.#pieceBytes = SMALL_OBJECT_BYTES;
-    const isNew = await writePiece(store, codec, this.name, piece);
+    const header = { ...piece.header, replayMs: this.replayMs };
+    const isNew = await writePiece(store, codec, this.name, { ...piece, header });
     this.#pieceBytes = nextObjectBytes(limit, piece.bytes.length, node.now() - startedAt);
     return isNew;
   }
@@ -202,7 +219,7 @@ export class ChainWriter {
   }
 
   /** Updates the pointers to a completed base. */
-  async addBase(base: Base): Promise<void> {
+  async addBase(base: Base, workAtCut: number = workMs(this.#deps.node)): Promise<void> {
     if (this.#deps.store.canBeUnmounted && (await this.#seemsUnmounted())) {
       this.broken ||= NOT_MOUNTED;
       throw new QuorliteError('STORAGE_FAILED', `the full backup failed, because ${NOT_MOUNTED}`);
@@ -211,6 +228,7 @@ export class ChainWriter {
     await putObject(this.#deps.store, NEWEST, { chain: this.name });
     this.base = base;
     this.logBytes = 0;
+    this.#workAtBase = workAtCut;
   }
 
   async #writeHead(base: Base | null): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * The leader's backup work: ships the log, takes full backups and prunes old ones. A new leader
  * continues the chain whose end is in its own log, or starts a new chain. A full backup is due by
- * the schedule or by the size of the log. One that an earlier leader is still uploading is inherited.
+ * the schedule, or by the size or replay time of the log. One that an earlier leader is still uploading is inherited.
  */
 
 import type { ResolvedBackup } from '../../config/backup-config.ts';
@@ -21,6 +21,7 @@ import {
   LOG_NOT_KEPT,
   NOT_MOUNTED,
   OTHER_WRITER,
+  workMs,
 } from './chain-writer.ts';
 import { isDue } from './due-time.ts';
 import { type Cut, cutCheckpoint } from './full-backup.ts';
@@ -37,8 +38,11 @@ import type { Upload, Uploads } from './uploads.ts';
 
 /** Number of recent chains that a new leader considers continuing. */
 const CANDIDATES = 4;
-/** A log larger than this and the last base triggers a full backup, to bound replay time. */
+/** A log larger than this and the last base triggers a full backup, to bound a restore's download. */
 const LONG_LOG_BYTES = 256 * 1024 * 1024;
+/** So does a log that takes longer to replay than this, and than the last base takes to download at this rate. */
+const LONG_REPLAY_MS = 60_000;
+const BASE_BYTES_PER_MS = 50_000;
 const PRUNE_MS = 3_600_000;
 /** Interval for checking that the newest base is still in the store, and for reading the gap records. A flush always checks. */
 const CHECK_MS = 60_000;
@@ -210,6 +214,8 @@ export class Shipper {
     if (!config.continuous && config.cron === 'off') return false;
     if (chain?.base == null || chain.broken !== '') return true;
     if (chain.logBytes > Math.max(LONG_LOG_BYTES, chain.base.bytes)) return true;
+    const maxReplayMs = Math.max(LONG_REPLAY_MS, chain.base.bytes / BASE_BYTES_PER_MS);
+    if (config.continuous && chain.replayMs > maxReplayMs) return true;
     if (this.#needsSecondBase && config.cron !== 'off') return true;
     const wallMs = node.options.platform.clock.wallMs();
     if (isDue(this.#scheduledAt, this.copyAt, wallMs)) {
@@ -373,6 +379,7 @@ export class Shipper {
     if (await this.#awaitInherited()) return;
     await this.#cleanCheckpoint();
     const cut = await cutCheckpoint(node);
+    const workAtCut = workMs(node);
     try {
       const crc = this.#deps.spool.crcAt(cut.snapshot.meta.index) ?? 0;
       const { chain, piece } = await this.#exclusively(() => this.#chainFor(cut, crc));
@@ -391,7 +398,7 @@ export class Shipper {
         stalled,
       });
       try {
-        if (!signal.aborted) await this.#addBase(chain, base, cut.localDate);
+        if (!signal.aborted) await this.#addBase(chain, base, cut.localDate, workAtCut);
       } catch (error) {
         // The term may end while the pointers are written. The base is complete, and usable without them.
         if (error !== signal.reason) throw error;
@@ -430,8 +437,8 @@ export class Shipper {
     return true;
   }
 
-  async #addBase(chain: ChainWriter, base: Base, date: number): Promise<void> {
-    await this.#exclusively(() => chain.addBase(base));
+  async #addBase(chain: ChainWriter, base: Base, date: number, workAtCut?: number): Promise<void> {
+    await this.#exclusively(() => chain.addBase(base, workAtCut));
     this.#seen.add(chain.name);
     this.#deps.storeMarker.set(formatId(this.#deps.node.identity.cluster));
     this.#scheduleAfter(date);
