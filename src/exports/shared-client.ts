@@ -131,6 +131,7 @@ export type {
   LoggedStatement,
   LogMatch,
   LogSearch,
+  TableChange,
 } from '../node/backup-contract.ts';
 export type {
   RestoreRequest,

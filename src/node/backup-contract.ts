@@ -12,6 +12,7 @@ import type {
   TableRestoreRequest,
   VerifyRequest,
 } from './restore-contract.ts';
+import type { Running } from './statements-contract.ts';
 
 /** The state of a cluster's backups. Times are ISO 8601 strings. */
 export interface BackupStatus {
@@ -115,7 +116,10 @@ export interface DeletedBackups {
 
 /** Selects writes in the log. All conditions must hold, and all bounds are inclusive. */
 export interface LogSearch {
-  /** A string in the SQL. Case and the amount of white space are ignored. Parameter values are not searched. */
+  /**
+   * A string in the SQL. Case, quotes and white space are ignored, and it may omit comments and qualifiers such as
+   * `orders.`. Parameter values are not searched.
+   */
   readonly contains?: string | undefined;
   /** The earliest time, in milliseconds since 1970. */
   readonly sinceMs?: number | undefined;
@@ -131,12 +135,27 @@ export interface LogSearch {
   readonly values?: boolean | undefined;
 }
 
+/** What a `DELETE`, `UPDATE` or `DROP TABLE` changes, in the terms of `restoreTables`. */
+export interface TableChange {
+  /** The kind of the statement. */
+  readonly action: 'delete' | 'update' | 'drop';
+  /** The name of its table. */
+  readonly table: string;
+  /**
+   * The condition that selects its rows. Parameters are replaced with their values, which requires the option `values`.
+   * Absent if the condition could select other rows when it runs again.
+   */
+  readonly where?: string | undefined;
+}
+
 /** A statement or module operation in the log. The log does not record whether it succeeded. */
 export interface LoggedStatement {
   /** The SQL, or an excerpt around the match. For a module operation, its name. */
   readonly sql: string;
   /** The parameters, formatted for display. Present only with the option `values`. */
   readonly values?: string | undefined;
+  /** The changes of the first statements in `sql` that match. Absent if there are none. */
+  readonly changes?: readonly TableChange[] | undefined;
   /** Set for a long write. Its first attempt, in an earlier entry, had no effect. */
   readonly long?: true | undefined;
   /** Set for the record of a long write that failed and had no effect. `sql` is then empty. */
@@ -226,6 +245,8 @@ export type SpoolRequest =
 export interface BackupPart {
   /** Whether this node is running a restore or verification. */
   readonly isReplaying: boolean;
+  /** The restores, verifications and searches of this node, for the list of statements. */
+  running?(): Running[];
   status(): BackupStatus;
   /** Metrics by name. */
   numbers(): { readonly [name: string]: number };

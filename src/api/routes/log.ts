@@ -94,7 +94,7 @@ const logSchema = indexedSchema('LogAnswer', ['entries', 'first', 'last', 'commi
 
 /** The fields of a `LogSearch`, apart from `values`. */
 export const SEARCH_FIELDS = {
-  contains: 'A string in the SQL. Case and the amount of white space are ignored',
+  contains: 'A string in the SQL. Case, quotes and white space are ignored',
   sinceMs: 'Earliest time, in milliseconds since the Unix epoch',
   untilMs: 'Latest time, in milliseconds since the Unix epoch',
   minIndex: 'Lowest log index',
@@ -105,6 +105,15 @@ export const SEARCH_FIELDS = {
 const MATCHED_STATEMENT = {
   sql: { type: 'string' },
   values: { type: 'string' },
+  changes: arraySchema(
+    ['action', 'table'],
+    {
+      action: { enum: ['delete', 'update', 'drop'] },
+      table: { type: 'string' },
+      where: { type: 'string' },
+    },
+    'What a table restore needs to undo the statement',
+  ),
   long: { type: 'boolean' },
   failed: { type: 'string' },
 };

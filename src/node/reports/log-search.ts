@@ -1,14 +1,17 @@
 /** Finds writes in the log by SQL, time and index, so that an operator can choose a restore point. */
 
 import { bytesToHex } from '@noble/hashes/utils.js';
+import { statementsOf as splitScript } from '../../sql/statements.ts';
 import { badRequest } from '../../util/error.ts';
 import { isDatabaseName } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { changesCatalog } from '../../wire/modules/databases.ts';
 import { callName } from '../../wire/modules/operations.ts';
 import type { DecodedStatement } from '../../wire/operation.ts';
-import type { LoggedStatement, LogMatch, LogSearch } from '../backup-contract.ts';
+import type { LoggedStatement, LogMatch, LogSearch, TableChange } from '../backup-contract.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
+import { SqlSearch } from './sql-search.ts';
+import { MAX_PARAMS, MAX_VALUE, tableChangeOf } from './table-change.ts';
 
 const DEFAULT_LIMIT = 20;
 const MAX_LIMIT = 1000;
@@ -18,9 +21,8 @@ const SHOWN_STATEMENTS = 5;
 const SHOWN_CHARS = 400;
 /** Characters shown before a match that is far into the SQL. */
 const CONTEXT_CHARS = 40;
-/** As in the log listing, longer values and further parameters are never shown. */
-const MAX_VALUE = 1000;
-const MAX_PARAMS = 100;
+/** A drop-in driver that commits pages cuts its SQL to this length, so such a condition may be incomplete. */
+const SAMPLE_CHARS = 200;
 /** One request searches at most this many entries of a node's log, because it does not yield. */
 const SEARCHED_ENTRIES = 2000;
 
@@ -33,7 +35,7 @@ export class LogFilter {
   readonly minIndex: LogIndex;
   readonly maxIndex: LogIndex;
   readonly limit: number;
-  readonly #pattern: RegExp;
+  readonly #search: SqlSearch;
   readonly #values: boolean;
 
   /** Throws `BAD_REQUEST`. */
@@ -51,8 +53,7 @@ export class LogFilter {
       throw badRequest('the range to search ends before it starts');
     if (contains.length > MAX_CONTAINS)
       throw badRequest(`the string to search for may have at most ${MAX_CONTAINS} characters`);
-    const literal = contains.trim().replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
-    this.#pattern = new RegExp(literal.replace(/\s+/g, '\\s+'), 'i');
+    this.#search = new SqlSearch(contains);
   }
 
   /** `entry` must have all its commands decoded. */
@@ -64,13 +65,15 @@ export class LogFilter {
     for (const command of commands) {
       for (const { sql, params, many } of statementsOf(command)) {
         statementCount++;
-        const at = statements.length < SHOWN_STATEMENTS ? sql.search(this.#pattern) : -1;
+        const at = statements.length < SHOWN_STATEMENTS ? this.#search.find(sql) : -1;
         if (at < 0) continue;
         const bound = this.#values ? (many?.[0] ?? params) : undefined;
         const { long, failed } = command;
+        const changes = this.#changesIn(sql, (many?.length ?? 1) === 1 ? bound : undefined);
         statements.push({
           sql: excerpt(sql, at),
           ...(bound && { values: formatParams(bound) }),
+          ...(changes.length > 0 && { changes }),
           ...(long && { long }),
           ...(failed && { failed }),
         });
@@ -78,6 +81,18 @@ export class LogFilter {
     }
     if (statements.length === 0) return null;
     return { index, wallMs, statements, statementCount, ...(database && { database }) };
+  }
+
+  /** A script can have several statements that match. */
+  #changesIn(script: string, params: Statement['params']): TableChange[] {
+    const changes: TableChange[] = [];
+    for (const { sql } of splitScript(script)) {
+      const change = tableChangeOf(sql, params);
+      if (change === null || this.#search.find(sql) < 0) continue;
+      const shown = script.length === SAMPLE_CHARS ? { ...change, where: undefined } : change;
+      if (changes.push(shown) === SHOWN_STATEMENTS) break;
+    }
+    return changes;
   }
 }
 
