@@ -15,6 +15,7 @@ import type { Node } from '../node/node.ts';
 import type { PeerRequest } from '../node/peers/frames.ts';
 import { settled } from '../node/recovery/successor-cluster.ts';
 import { formatId } from '../node/reports/format-id.ts';
+import type { Running } from '../node/statements-contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { webhooks } from '../state-machine/modules/webhooks.ts';
@@ -64,6 +65,8 @@ const FIELDS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]:
     ...DATABASE,
     tables: 'list',
     as: 'list or undefined',
+    where: OPTIONAL_STRING,
+    triggers: OPTIONAL_STRING,
     replace: OPTIONAL_BOOLEAN,
     allowDangling: OPTIONAL_BOOLEAN,
     dryRun: OPTIONAL_BOOLEAN,
@@ -372,6 +375,10 @@ export class NodeBackups implements BackupPart {
 
   get isReplaying(): boolean {
     return this.#restores.isBusy;
+  }
+
+  running(): Running[] {
+    return this.#restores.running();
   }
 
   status(): BackupStatus {

@@ -48,6 +48,7 @@ import { type Timing, timing } from './replica/timing.ts';
 import { formatId } from './reports/format-id.ts';
 import { notReadyReason } from './reports/not-ready-reason.ts';
 import { logRole } from './reports/role-log.ts';
+import { RunningImports } from './reports/running-imports.ts';
 import { clusterStatus } from './reports/status.ts';
 import { LocalStatements, runningOnMember } from './running-statements.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
@@ -122,6 +123,7 @@ export class Node {
   // The node's own state.
   /** Notified when the role, leader or membership changes, and after each applied entry. */
   readonly watchers: Watchers = new Watchers();
+  readonly imports: RunningImports = new RunningImports(this);
   /** Notified only when the node stops, so that a long-lived watcher costs nothing per entry. */
   readonly stopWatchers: Watchers = new Watchers();
   /** True while the storage holds no membership entry. */
@@ -453,6 +455,7 @@ export class Node {
   #applied(index: LogIndex): void {
     this.lag.applied(index);
     if (this.options.cpuMs) this.checkpointer.applied();
+    this.imports.applied();
     this.watchers.changed();
     this.peering?.traffic.flushOutcomes();
   }

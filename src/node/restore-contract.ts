@@ -87,18 +87,32 @@ export interface TableRestoreRequest extends RestoreRequest {
    * triggers.
    */
   readonly as?: readonly string[] | undefined;
-  /** Replaces tables that exist, with their indexes and triggers. By default the restore fails if one exists. */
+  /**
+   * A SQL condition, without parameters. The rows of one table that matched it at the restore point are put back into the
+   * existing table, with the rows that `ON DELETE CASCADE` removed with them. The restore fails if one of these rows
+   * exists with other values.
+   */
+  readonly where?: string | undefined;
+  /**
+   * With `where`: whether triggers fire for the restored rows. It is required if there are any, apart from those that
+   * only write to virtual tables. Those always fire, which keeps search indexes complete.
+   */
+  readonly triggers?: 'fire' | 'skip' | undefined;
+  /**
+   * Replaces tables that exist, with their indexes and triggers. By default the restore fails if one exists. With
+   * `where`, it overwrites the matching rows that have other values.
+   */
   readonly replace?: boolean | undefined;
   /** Accepts rows, in the restored tables or in others, whose foreign keys refer to no parent row afterwards. */
   readonly allowDangling?: boolean | undefined;
 }
 
-/** The result of restoring tables. `undo` is null unless a table was replaced. */
+/** The result of restoring tables. `undo` is null unless a table was replaced or rows were updated. */
 export interface TableRestoreResult extends RestoreResult {
-  /** The tables under their names in the cluster, with their row counts. */
+  /** The tables under their names in the cluster, with their row counts. With `where`, the actions are `insert` and `update`. */
   readonly tables: readonly {
     readonly name: string;
-    readonly action: 'create' | 'replace';
+    readonly action: 'create' | 'replace' | 'insert' | 'update';
     readonly rows: number;
   }[];
 }

@@ -109,11 +109,15 @@ export function runningOnMember(node: Node): Running[] {
     ...runningReads(reads, stateMachine),
     ...(proposals.gate?.running() ?? []),
     ...node.localTransactions.running(),
+    ...(node.backups?.running?.() ?? []),
+    ...node.imports.running(),
   ];
   if (entryInProgress?.entry.kind !== EntryKind.commands) return all;
   const write = committedWrite(node, entryInProgress.entry, entryInProgress.startedAt);
   // The leader's long write is listed until it is applied.
-  return all.some((one) => isCommitted(one) && one.database === write.database)
+  return all.some(
+    (one) => one.kind !== 'restore' && isCommitted(one) && one.database === write.database,
+  )
     ? all
     : [...all, write];
 }
@@ -217,6 +221,12 @@ export function cancelFailure(id: string, { statements }: StatementList): Quorli
   const [statement] = statements;
   if (statement === undefined)
     return new QuorliteError('NOT_FOUND', `no statement ${id} is running; it may have finished`);
+  if (statement.kind === 'import') {
+    return new QuorliteError('CONFLICT', `import ${id} is driven by its client, and continues`, {
+      retryable: false,
+      hint: 'stop that client, or run quorlite import --discard',
+    });
+  }
   if (!isCommitted(statement)) return null;
   return new QuorliteError(
     'CONFLICT',

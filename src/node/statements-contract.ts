@@ -12,9 +12,18 @@ export interface RunningStatement {
   readonly database?: string | undefined;
   /**
    * `read`: a query that needs more than one time slice. `stream`: an open row stream. `transaction`: an open
-   * interactive transaction. `write`: a long write.
+   * interactive transaction. `write`: a long write. `restore`, `verify` and `search`: work on the backups. `import`: an
+   * import that has begun to load rows.
    */
-  readonly kind: 'read' | 'stream' | 'transaction' | 'write';
+  readonly kind:
+    | 'read'
+    | 'stream'
+    | 'transaction'
+    | 'write'
+    | 'restore'
+    | 'verify'
+    | 'search'
+    | 'import';
   /** For a transaction: its mode. A concurrent one that took the write lock from the start is `immediate`. */
   readonly mode?: TransactionMode | undefined;
   /**
@@ -32,6 +41,8 @@ export interface RunningStatement {
   readonly migration?:
     | { readonly name: string; readonly statement?: number; readonly statements?: number }
     | undefined;
+  /** For a restore, verification, search or import: its current step and how far that is, for display. */
+  readonly phase?: string | undefined;
   /** Present if it holds the write lock: the number of writes and transactions that wait for it. */
   readonly waitingWriters?: number | undefined;
   /** For a long write: the steps that it has used, and the budget at which it fails with `SQL_TIMEOUT`. */

@@ -1,5 +1,5 @@
 /** The routes that restore, verify, search and delete backups. */
-import { flag, integer, list, text } from '../../wire/json/shape.ts';
+import { flag, integer, list, oneOf, text } from '../../wire/json/shape.ts';
 import { field, responseSchema } from '../responses.ts';
 import { type AnyRoute, bodyShape, route } from '../route.ts';
 import { BACKUP_ROUTE, runSlowRequest } from './backups.ts';
@@ -72,7 +72,9 @@ export const restoreRoutes: readonly AnyRoute[] = [
       database: DATABASE,
       tables: list(text('Table name'), 'The tables to restore', 1, 1000),
       as: list(text('Table name'), 'New names, one for each table', 1, 1000),
-      replace: flag('Replace tables that exist'),
+      where: text('SQL condition: put only the matching rows back, into one existing table'),
+      triggers: oneOf('With where: whether triggers fire for the rows', ['fire', 'skip']),
+      replace: flag('Replace tables that exist; with where, overwrite rows that differ'),
       allowDangling: flag('Accept rows whose foreign keys refer to no parent row'),
       dryRun: flag('Report the tables and row counts without restoring them'),
     }),

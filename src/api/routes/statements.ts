@@ -21,7 +21,10 @@ const statementSchema = responseSchema(
   {
     id: field('string', 'Statement ID, such as 2-9f3a1c07'),
     node: field('integer', 'ID of the node that runs it; 0 for an observer'),
-    kind: { type: 'string', enum: ['read', 'stream', 'transaction', 'write'] },
+    kind: {
+      type: 'string',
+      enum: ['read', 'stream', 'transaction', 'write', 'restore', 'verify', 'search', 'import'],
+    },
     state: {
       type: 'string',
       enum: ['running', 'waiting', 'idle', 'committed'],
@@ -36,6 +39,7 @@ const statementSchema = responseSchema(
       'integer',
       'Number of writers that wait, if the statement holds the write lock',
     ),
+    phase: field('string', 'Progress of a restore, verification, search or import, for display'),
     migration: {
       type: 'object',
       description: 'Name of a migration, and the position of its running statement',

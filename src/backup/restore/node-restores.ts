@@ -24,6 +24,7 @@ import type {
   Verification,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
+import type { Running } from '../../node/statements-contract.ts';
 import { reword } from '../../state-machine/replay/rewording.ts';
 import { anotherRestore } from '../../state-machine/steps/restore/state.ts';
 import { must } from '../../util/assert.ts';
@@ -42,7 +43,7 @@ import type { BackupSetup } from '../setup.ts';
 import { isDue, SKEW_MS } from '../shipping/due-time.ts';
 import { deleteChain } from '../shipping/retention.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { requestedName, restoreTarget } from './find-database.ts';
+import { nameField, requestedName, restoreTarget } from './find-database.ts';
 import { missingBackups } from './missing-backups.ts';
 import { checkFork, discardDraft, forkPast } from './past-fork.ts';
 import { restorePristine } from './pristine-node.ts';
@@ -70,6 +71,18 @@ interface Flushed {
 
 type Work = (typeof WORK)[number];
 
+/** How work appears in the list of statements. */
+type Listing = Pick<Running, 'kind' | 'sql' | 'database'>;
+
+interface Job {
+  readonly stop: AbortController;
+  readonly startedAt: number;
+  /** Null if it is not listed. */
+  readonly listing: Listing | null;
+  phase: string;
+  state: Running['state'];
+}
+
 export interface NodeRestoresDeps {
   readonly node: Node;
   readonly setup: BackupSetup;
@@ -85,7 +98,7 @@ export class NodeRestores {
   /** Error of the last scheduled verification; '' if it succeeded. */
   problem = '';
   readonly #deps: NodeRestoresDeps;
-  readonly #running = new Map<Work, AbortController>();
+  readonly #running = new Map<Work, Job>();
   /** Wall-clock time; 0 for never. */
   #verifiedAt = 0;
   /** Monotonic time before which no scheduled verification starts. */
@@ -100,12 +113,21 @@ export class NodeRestores {
     for (const prefix of WORK)
       clearReplay({ folder: must(deps.node.options.storage.folder), prefix });
     deps.signal.addEventListener('abort', () => {
-      for (const stop of this.#running.values()) stop.abort(deps.signal.reason);
+      for (const { stop } of this.#running.values()) stop.abort(deps.signal.reason);
     });
   }
 
   get isBusy(): boolean {
     return this.#running.size > 0;
+  }
+
+  running(): Running[] {
+    return [...this.#running.values()].flatMap((job) => {
+      const { stop, startedAt, listing, phase, state } = job;
+      if (listing === null) return [];
+      const cancel = state === 'committed' ? undefined : stop.abort.bind(stop);
+      return { ...listing, key: job, state, phase, token: null, startedAt, cancel };
+    });
   }
 
   /** -1 if no verification is known, or its date is in the future. */
@@ -123,7 +145,7 @@ export class NodeRestores {
   }
 
   restore(request: RestoreRequest & BoundDatabase, timeoutMs: number): Promise<RestoreResult> {
-    return this.#restoring(request, timeoutMs, !request.dryRun, (options, node) =>
+    return this.#restoring('database', request, timeoutMs, !request.dryRun, (options, node) =>
       restoreRunning(options, node, request),
     );
   }
@@ -133,7 +155,8 @@ export class NodeRestores {
     const { node } = this.#deps;
     if (this.#running.has('restoring')) throw reword(anotherRestore());
     if ((request.database ?? MAIN) !== MAIN) throw node.joining.refusal;
-    return this.#work('restoring', request, timeoutMs, (options) =>
+    const listing = { kind: 'restore', sql: '(restore cluster)' } as const;
+    return this.#work('restoring', listing, request, timeoutMs, (options) =>
       restorePristine(options, node, request),
     );
   }
@@ -149,7 +172,8 @@ export class NodeRestores {
     const needsUndo = request.replace === true && !request.dryRun;
     const { continuous } = this.#deps.setup.config;
     const { service } = this.#deps.node;
-    return this.#restoring(request, timeoutMs, needsUndo, (options, node) =>
+    const what = `${request.where === undefined ? 'table' : 'rows of'} ${request.tables.join(', ')}`;
+    return this.#restoring(what, request, timeoutMs, needsUndo, (options, node) =>
       restoreTables(options, { ...node, service, continuous }, request),
     );
   }
@@ -157,13 +181,14 @@ export class NodeRestores {
   fork(request: PastForkRequest, timeoutMs: number): Promise<DatabaseInfo> {
     requireManyDatabases(this.#deps.node);
     checkFork(this.#deps.node.replica.stateMachine.main, request);
-    return this.#restoring(request, timeoutMs, false, (options, node) =>
+    return this.#restoring('as a fork', request, timeoutMs, false, (options, node) =>
       forkPast(options, node, request),
     );
   }
 
   /** Runs a restore once the store has its point and, with `needsUndo`, the current state. */
   async #restoring<T>(
+    what: string,
     request: RestoreRequest & BoundDatabase,
     timeoutMs: number,
     needsUndo: boolean,
@@ -179,7 +204,8 @@ export class NodeRestores {
     const leftMs = (): number => Math.max(1, Math.ceil(until - node.now()));
     const flush = () => ask({ op: 'flush' }, leftMs()) as Promise<Flushed>;
     const secure = async (): Promise<LogIndex> => (await flush()).index;
-    const result = await this.#work('restoring', request, timeoutMs, async (options) => {
+    const listing = { kind: 'restore', sql: `(restore ${what})`, ...nameField(database) } as const;
+    const result = await this.#work('restoring', listing, request, timeoutMs, async (options) => {
       const { store } = options;
       // Flush, because the restore point may be within the last second. Without continuous backup,
       // the undo point is a new full backup.
@@ -220,7 +246,8 @@ export class NodeRestores {
     const name = requestedName(stateMachine.main, request);
     const isOwn = cluster.startsWith(request.cluster?.slice(0, cluster.length) ?? '');
     const known = isOwn ? stateMachine.databases.find(name)?.database : undefined;
-    return this.#work('searching', request, timeoutMs, async (options) => {
+    const listing = { kind: 'search', sql: '(search the backups)' } as const;
+    return this.#work('searching', listing, request, timeoutMs, async (options) => {
       const database = known ?? (await searchedDatabase(options, request, name, cluster));
       return searchBackups(options, request, database, cluster);
     });
@@ -232,7 +259,7 @@ export class NodeRestores {
       throw new QuorliteError('CONFLICT', 'this node is restoring or deleting a backup', {
         hint: 'nothing was deleted: retry when it has finished',
       });
-    return this.#work('deleting', {}, timeoutMs, async ({ store }) => {
+    return this.#work('deleting', null, {}, timeoutMs, async ({ store }) => {
       const status = await leaderStatus();
       const current = status?.name;
       const result = await deleteBackups(store, request, this.#wallMs, this.#cluster);
@@ -255,7 +282,8 @@ export class NodeRestores {
     if (this.#running.has('verifying')) {
       throw new QuorliteError('CONFLICT', 'this node is already verifying a backup');
     }
-    const report = await this.#work('verifying', request, timeoutMs, async (options) => {
+    const listing = { kind: 'verify', sql: '(verify a backup)' } as const;
+    const report = await this.#work('verifying', listing, request, timeoutMs, async (options) => {
       const status = await this.#deps.leaderStatus();
       const uploaded = { current: status?.name, currentIndex: status?.index };
       const missing = missingBackups(status);
@@ -268,6 +296,7 @@ export class NodeRestores {
   /** Aborts the work on timeout: a restore must not take effect after its caller has given up. */
   async #work<T>(
     prefix: Work,
+    listing: Listing | null,
     { key }: VerifyRequest,
     timeoutMs: number | undefined,
     run: (options: ReplayOptions) => Promise<T>,
@@ -280,7 +309,8 @@ export class NodeRestores {
     const { timers } = node.options.platform;
     const timer =
       timeoutMs === undefined ? null : timers.after(timeoutMs, () => stop.abort(timeout));
-    this.#running.set(prefix, stop);
+    const job: Job = { stop, startedAt: node.now(), listing, phase: 'starting', state: 'running' };
+    this.#running.set(prefix, job);
     try {
       const codec = await (key === undefined ? setup.codec : this.#codecWith(key));
       const [store, folder] = [setup.openStore({ signal }), must(node.options.storage.folder)];
@@ -295,6 +325,14 @@ export class NodeRestores {
         prefix,
         signal,
         sharesDisk: true,
+        progress(text) {
+          job.phase = text;
+        },
+        beforeCommit() {
+          signal.throwIfAborted();
+          job.phase = 'committing';
+          job.state = 'committed';
+        },
       });
     } finally {
       if (timer !== null) timers.cancel(timer);

@@ -52,7 +52,10 @@ export interface ReplayOptions
   /** Use at most half the free space, because a full disk would stop the running node. */
   readonly sharesDisk?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Receives the current phase. It may be called for every log entry, or not for minutes. */
   readonly progress?: ((text: string) => void) | undefined;
+  /** Called before the step that changes the cluster's data, which cannot be cancelled. Throws if the work was aborted. */
+  readonly beforeCommit?: (() => void) | undefined;
 }
 
 /** A replayed state that matches the recorded hash. The caller closes `machine`. */
@@ -91,6 +94,7 @@ async function replayTo(
   const now = options.platform.clock.wallMs();
   const wanted = boundOf(point, now);
   const { store, current } = options;
+  options.progress?.('finding the restore point');
   const listed = await listChains(store, point.cluster, warnings);
   const seen = [...listed.map(({ name }) => name), ...warnings];
   if (current?.startsWith(point.cluster ?? '') && !seen.some((text) => text.includes(current)))
@@ -220,6 +224,7 @@ class Replay {
     snapshots.open();
     this.#snapshots = snapshots;
     const hash = await this.#download(base, snapshots);
+    this.#options.progress?.('opening the full backup');
     const pageCacheBytes = Math.min(this.#options.limits.pageCacheBytes || Infinity, CACHE_BYTES);
     const options: OpenMachineOptions = {
       ...this.#options,
@@ -258,7 +263,7 @@ class Replay {
           await this.#pace();
           receiver.write(file, offset + at, bytes.subarray(at, at + WRITE_BYTES));
         }
-        progress?.(`part ${++parts} of ${base.parts}`);
+        progress?.(`downloading the full backup: part ${++parts} of ${base.parts}`);
       }
       await settled((done) => receiver.finish(done));
       return opened.hash;
@@ -275,7 +280,12 @@ class Replay {
     const state = machine.databases.freeze([]);
     try {
       for (let page = 1; page <= state.meta.pageCount; page++) {
-        if (page % 256 === 1) await this.#pace();
+        if (page % 256 === 1) {
+          this.#options.progress?.(
+            `checking the full backup: page ${page} of ${state.meta.pageCount}`,
+          );
+          await this.#pace();
+        }
         state.page(page);
       }
     } catch (error) {
@@ -289,19 +299,21 @@ class Replay {
     const { store, codec, progress, current, currentIndex = 0 } = this.#options;
     const { name, end } = this.#chain;
     const last = Math.max(end.index, name === current ? currentIndex : 0);
+    const target = Math.min(this.#bound.index, last);
     let good: Bound = base;
     if (base.index === this.#bound.index) return;
     try {
       for await (const { key, records } of readLog(store, codec, base)) {
         for (const { entry, wall, hash } of records) {
           if (entry.index > end.index && wall > this.#bound.wall) return;
+          const [number, total] = [entry.index, Math.max(entry.index, target)];
+          progress?.(`replaying the log: entry ${number - base.index} of ${total - base.index}`);
           await this.#pace();
           await settled((done) => machine.apply(entry, null, done));
           this.#compare(machine, hash, key);
           if (entry.index === this.#bound.index) return;
           good = { index: entry.index, wall };
         }
-        progress?.(`entry ${good.index - base.index} of ${end.index - base.index}`);
         // A live cluster may write faster than the replay reads.
         if (good.index > end.index && this.#bound.index === Infinity) return;
       }

@@ -54,7 +54,10 @@ const SWITCH_MS = 600_000;
 const ONLY_MAIN =
   'this restores only the database "main": select another with --database, or stop all nodes and restore into a data directory to get all of them';
 
-type Options = Pick<ReplayOptions, 'platform' | 'limits' | 'logger' | 'signal'>;
+type Options = Pick<
+  ReplayOptions,
+  'platform' | 'limits' | 'logger' | 'signal' | 'progress' | 'beforeCommit'
+>;
 
 export interface RestoringNode extends Pick<Node, 'session' | 'replica'> {
   readonly cluster: string;
@@ -93,7 +96,7 @@ export async function restoreRunning(
 }
 
 /** Saves the replay of a restore that the state machine would refuse. Throws `FORBIDDEN`. */
-async function requireUnprotected({ replica, database }: RestoringNode): Promise<void> {
+export async function requireUnprotected({ replica, database }: RestoringNode): Promise<void> {
   if (!database.protected) return;
   // This node may not have applied the removal of the protection yet.
   const fresh = { consistency: 'linearizable', timeoutMs: PAUSE_MS } as const;
@@ -252,6 +255,7 @@ class Replacement {
         await this.#write({ op: 'execute', sql: 'VACUUM' });
       this.#since = await this.#write({ op: 'call', code: PAUSE.code, params: [] });
       this.#renewLater();
+      this.#options.progress?.('backing up the current state, and comparing pages');
       await whenApplied(this.#node, this.#since);
       const undo = await this.#node.secure(this.#since);
       const { machine } = this.#replayed;
@@ -262,6 +266,7 @@ class Replacement {
       // The engine may have been switched since the first check.
       requireSchema(machine, this.#node.replica.stateMachine.engine);
       await this.#node.recordUndo?.(undo);
+      this.#options.beforeCommit?.();
       return undo;
     } catch (error) {
       // If this fails too, the pause expires by itself.
@@ -299,6 +304,7 @@ class Replacement {
       this.#requireCapacity(end, current.meta.pageCount, differing.length, others);
       await this.#call(STAGE, [first, out.view()]);
       out.length = 0;
+      this.#options.progress?.(`sending the changed pages: ${end - current.meta.pageCount} sent`);
       this.#options.signal?.throwIfAborted();
     };
     for (const page of this.#staged(current.meta, differing)) {

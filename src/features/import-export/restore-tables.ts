@@ -1,7 +1,8 @@
 /**
  * Restores tables into a running cluster: replays the backup, exports the tables as a SQLite file,
  * and imports that file. The import stages the rows while other writes continue, checks foreign
- * keys, and publishes all tables in one log entry.
+ * keys, and publishes all tables in one log entry. With a condition, the file is a SQL script
+ * of the rows to put back (`restore-rows`).
  */
 
 import { listChains } from '../../backup/format/catalog.ts';
@@ -18,10 +19,11 @@ import {
   replay,
   requireFreeSpace,
 } from '../../backup/restore/replay.ts';
-import type { RestoringNode } from '../../backup/restore/running-cluster.ts';
+import { type RestoringNode, requireUnprotected } from '../../backup/restore/running-cluster.ts';
 import type { Client } from '../../client/contract.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { ImportFile, ImportPlan } from '../../client/import-contract.ts';
+import { formatBytes } from '../../config/units.ts';
 import { readSchema, type SchemaObject } from '../../features/import-export/export/schema.ts';
 import { Snapshot } from '../../features/import-export/export/snapshot.ts';
 import { fileChunks } from '../../features/import-export/export/sqlite-file/tables.ts';
@@ -29,14 +31,20 @@ import type { NodeService } from '../../node/contract.ts';
 import { inDatabase } from '../../node/in-database.ts';
 import type { TableRestoreRequest, TableRestoreResult } from '../../node/restore-contract.ts';
 import type { FileHandle } from '../../platform/files.ts';
+import { fts4ContentOf } from '../../sql/full-text.ts';
 import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
 import { Tokens } from '../../sql/tokenizer.ts';
+import { readOnlyRefusal } from '../../state-machine/catalog/availability.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { KEEPS_COUNTERS } from '../../wire/import-steps.ts';
+import { JOURNAL, KEEPS_COUNTERS } from '../../wire/import-steps.ts';
 import { MARKS_TABLE, WRONG_ENTRIES } from '../../wire/index-marks.ts';
+import { Op } from '../../wire/operation.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
+import { checkRowsRequest, checkRowsTarget } from './restore-rows/checks.ts';
+import { RowsScript, readerOf } from './restore-rows/script.ts';
+import { allRows, type Read } from './restore-rows/table.ts';
 
 const MAX_TABLES = 1000;
 const RESERVED = /^(sqlite|quorlite)_/i;
@@ -45,6 +53,18 @@ const SEQUENCES = `SELECT name, CAST(next AS INTEGER) FROM ${SEQUENCES_TABLE} WH
 const HAS_MARKS = `SELECT 1 FROM sqlite_schema WHERE name = '${MARKS_TABLE}'`;
 const MARKS = `SELECT name FROM ${MARKS_TABLE} WHERE reason <> '${WRONG_ENTRIES}'`;
 
+const BACKUP_AT = 'the backup at index ';
+const UNFINISHED = 'nothing was changed: wait for it to finish, or run quorlite import --discard';
+
+type Tables = TableRestoreResult['tables'];
+
+/** The input of the import. */
+interface Restored {
+  readonly file: ImportFile;
+  /** For a script: the rows that it changes. */
+  readonly rows?: Tables;
+}
+
 export interface ImportingNode extends RestoringNode {
   readonly service: NodeService;
   /** Whether every log index can be restored, and not only those of full backups. */
@@ -52,7 +72,8 @@ export interface ImportingNode extends RestoringNode {
 }
 
 /** Throws `BAD_REQUEST`. */
-export function checkTables({ tables, as = tables }: TableRestoreRequest): void {
+export function checkTables(request: TableRestoreRequest): void {
+  const { tables, as = tables } = request;
   if (tables.length === 0 || tables.length > MAX_TABLES)
     throw badRequest(`pass 1 to ${MAX_TABLES} tables`);
   if (as.length !== tables.length)
@@ -69,6 +90,64 @@ export function checkTables({ tables, as = tables }: TableRestoreRequest): void 
   const originals = new Set(tables.map(foldCase));
   if (as !== tables && as.some((name) => originals.has(foldCase(name))))
     throw badRequest('the new names must differ from the names of the restored tables');
+  checkRowsRequest(request);
+}
+
+/** Refuses what the running database alone rules out, which saves the replay. The import checks again. */
+async function checkTarget(
+  node: ImportingNode,
+  live: Read,
+  request: TableRestoreRequest,
+): Promise<void> {
+  const { tables, as = tables, where, replace, dryRun, index } = request;
+  const schema = await allRows<[string, string, string | null]>(
+    live,
+    "SELECT type, name, sql FROM sqlite_schema WHERE type <> 'trigger'",
+  );
+  if (!dryRun) {
+    const record = node.replica.stateMachine.databases.recordOf(node.database.id);
+    const refusal = record && readOnlyRefusal(record, Op.txn);
+    if (refusal) throw refusal;
+  }
+  if (!dryRun && schema.some(([, name]) => name === JOURNAL)) {
+    const query = `SELECT name FROM ${JOURNAL} WHERE state = 'loading'`;
+    const [other] = (await allRows<[string]>(live, query)).flat();
+    const mayResume =
+      index === undefined ? other?.startsWith(BACKUP_AT) : other === BACKUP_AT + index;
+    if (other !== undefined && !mayResume) {
+      throw new QuorliteError('CONFLICT', `another import is unfinished: ${other}`, {
+        retryable: false,
+        hint: UNFINISHED,
+      });
+    }
+  }
+  if (where !== undefined) return checkRowsTarget(live, request);
+  const targets = new Set(as.map(foldCase));
+  const existing = schema.filter(([, name]) => targets.has(foldCase(name)));
+  if (existing.length === 0) return;
+  const view = existing.find(([type]) => type === 'view');
+  if (view !== undefined && as === tables && !replace) {
+    const hint =
+      'nothing was changed: if it was a table then, restore it under another name with `as`';
+    throw badRequest(`${view[1]} is a view, not a table`, hint);
+  }
+  if (!replace) throw alreadyExists(existing.map(([, name]) => name));
+  if (!dryRun) await requireUnprotected(node);
+  for (const [type, name, sql] of schema) {
+    const content = type === 'table' ? fts4ContentOf(sql!) : null;
+    if (content === null || !targets.has(content) || targets.has(foldCase(name))) continue;
+    const message = `the FTS4 index ${name} would no longer match ${content}, and the nodes cannot rebuild it`;
+    throw new QuorliteError('NOT_SUPPORTED', message, {
+      hint: 'nothing was changed: restore the whole database, or drop that index in the application first',
+    });
+  }
+}
+
+function alreadyExists(names: readonly string[]): QuorliteError {
+  return new QuorliteError('CONFLICT', `the database already has ${names.join(', ')}`, {
+    retryable: false,
+    hint: 'nothing was changed: put back only some rows with `where`, restore under another name with `as`, or discard the current rows with `replace`',
+  });
 }
 
 /** `request` must have passed `checkTables`. */
@@ -77,32 +156,52 @@ export async function restoreTables(
   node: ImportingNode,
   request: TableRestoreRequest,
 ): Promise<TableRestoreResult> {
-  const replayed = await replay(options, request, node.cluster);
-  let { report } = replayed;
-  const warnings = [...report.warnings];
   const { id } = node.database;
   const client = createEmbeddedClient(
     id === MAIN_ID ? node.service : inDatabase(node.service, id),
     { platform: options.platform },
   );
   let handle: FileHandle | undefined;
-  let counted: string[];
+  let counted: string[] = [];
+  let restored: Restored;
+  async function* live(sql: string): ReturnType<Read> {
+    const { signal } = options;
+    yield (await client.queryRaw(sql, [], { consistency: 'linearizable', signal })).rows;
+  }
   try {
+    await checkTarget(node, live, request).catch((error: unknown) => {
+      throw amendError(asQuorliteError(error), { outcome: 'not-applied' });
+    });
+    const replayed = await replay(options, request, node.cluster);
+    let { report } = replayed;
+    const warnings = [...report.warnings];
     try {
       const source = await restoreSource(replayed, node.database, node.cluster);
       report = source.report;
+      const isOfRows = request.where !== undefined;
       const { engine } = node.replica.stateMachine;
-      await keepDefaults(source.machine, engine, pacer(options), request.tables);
+      await keepDefaults(
+        source.machine,
+        engine,
+        pacer(options),
+        isOfRows ? undefined : request.tables,
+      );
       handle = options.folder.open(`${options.prefix}.tables`, { create: true });
-      const marks = await currentMarks(client);
-      counted = await exportTables(options, source, request, marks, handle, warnings);
+      if (isOfRows) restored = await exportRows(options, source, request, live, handle, warnings);
+      else {
+        const marks = await currentMarks(client);
+        counted = await exportTables(options, source, request, marks, handle, warnings);
+        restored = { file: fileOf(handle, BACKUP_AT + report.index) };
+      }
     } catch (error) {
       throw asQuorliteError(error, 'not-applied');
     } finally {
       replayed.machine.close();
     }
-    const file = fileOf(handle, `the backup at index ${report.index}`);
-    const result = await importTables(options, node, client, request, file, warnings);
+    const { rows } = restored;
+    if (rows !== undefined && (request.dryRun || rows.length === 0))
+      return { ...report, tables: rows, appliedIndex: null, undo: null, warnings };
+    const result = await importTables(options, node, client, request, restored, warnings);
     for (const { name, action } of result.tables) {
       if (action !== 'create' || !counted.includes(foldCase(name))) continue;
       warnings.push(
@@ -115,6 +214,44 @@ export async function restoreTables(
     await client.close();
     await discardReplay(options);
   }
+}
+
+async function exportRows(
+  options: ReplayOptions,
+  { machine, report }: ReplayedDatabase,
+  request: TableRestoreRequest,
+  live: Read,
+  handle: FileHandle,
+  warnings: string[],
+): Promise<Restored> {
+  const encoder = new TextEncoder();
+  let size = 0;
+  function write(sql: string): void {
+    size = append(options, handle, encoder.encode(sql), size);
+  }
+  const backup = readerOf(machine, pacer(options));
+  const progress = options.progress ?? (() => {});
+  const script = new RowsScript({ request, backup, live, warnings, write, progress });
+  const { tables, before, after } = await script.run();
+  write(after);
+  const keys = request.allowDangling ? '' : 'PRAGMA foreign_keys = ON;\n';
+  const file = fileOf(handle, BACKUP_AT + report.index, encoder.encode(keys + before));
+  return { file, rows: tables };
+}
+
+/** Returns the new size of the file. */
+function append(
+  { folder }: ReplayOptions,
+  file: FileHandle,
+  bytes: Uint8Array,
+  size: number,
+): number {
+  if (bytes.length === 0) return size;
+  // The cluster needs as much space again for the imported rows.
+  requireFreeSpace(folder, size + bytes.length);
+  if (file.write(bytes, size) < bytes.length)
+    throw new QuorliteError('STORAGE_FAILED', `${folder.label} is full`);
+  return size + bytes.length;
 }
 
 /** Returns the folded names of the tables that promise not to reuse ids, under their original names. */
@@ -139,12 +276,8 @@ async function exportTables(
     let size = 0;
     for (const chunk of fileChunks(pages, snapshot, objects, renames, sequences)) {
       await pace();
-      if (chunk.length === 0) continue;
-      // The cluster needs as much space again for the imported rows.
-      requireFreeSpace(options.folder, size + chunk.length);
-      if (file.write(chunk, size) < chunk.length)
-        throw new QuorliteError('STORAGE_FAILED', `${options.folder.label} is full`);
-      size += chunk.length;
+      size = append(options, file, chunk, size);
+      options.progress?.(`copying the tables: ${formatBytes(size)}`);
     }
     return countedTables(snapshot, found);
   } catch (error) {
@@ -277,13 +410,21 @@ function withoutMarked(
   return objects.filter((object) => !marked.includes(object));
 }
 
-function fileOf(handle: FileHandle, name: string): ImportFile {
+/** The content of `handle`, after `head`. */
+function fileOf(
+  handle: FileHandle,
+  name: string,
+  head: Uint8Array = new Uint8Array(0),
+): ImportFile {
   return {
     name,
-    size: handle.size(),
+    size: head.length + handle.size(),
     async read(offset, length) {
       const bytes = new Uint8Array(length);
-      return bytes.subarray(0, handle.read(bytes, offset));
+      const start = head.subarray(offset, offset + length);
+      bytes.set(start);
+      const read = handle.read(bytes.subarray(start.length), Math.max(0, offset - head.length));
+      return bytes.subarray(0, start.length + read);
     },
   };
 }
@@ -293,25 +434,27 @@ async function importTables(
   node: ImportingNode,
   client: Client,
   { tables, as = tables, replace, allowDangling, dryRun }: TableRestoreRequest,
-  file: ImportFile,
+  { file, rows }: Restored,
   warnings: string[],
 ): Promise<Pick<TableRestoreResult, 'tables' | 'appliedIndex' | 'undo'>> {
   const { signal, logger } = options;
   // The undo point if there is no continuous backup, or if the import outruns it.
   const securedIndex = replace && !dryRun ? await node.secure(0) : 0;
   let undoIndex = securedIndex;
+  let hasBegun = false;
   try {
     const result = await client.import(file, {
-      ...{ [KEEPS_COUNTERS]: true },
-      format: 'sqlite',
-      only: as,
+      ...(rows ? { format: 'sql' } : { [KEEPS_COUNTERS]: true, format: 'sqlite', only: as }),
       existing: 'replace',
       allowDangling,
       dryRun,
       signal,
-      onPlan: (plan) => checkPlan(plan, replace === true),
-      onProgress({ phase }) {
+      onPlan: (plan) => checkPlan(plan, replace === true || rows !== undefined),
+      onProgress({ phase, rows: done, totalRows }) {
+        hasBegun ||= phase !== 'reading';
+        options.progress?.(`${phase} rows: ${done}${totalRows ? ` of ${totalRows}` : ''}`);
         if (phase !== 'publishing') return;
+        options.beforeCommit?.();
         if (node.continuous) undoIndex = node.replica.stateMachine.applied.index;
         // Log the undo point, because the caller may never receive the response.
         logger.warn('restoring tables', {
@@ -324,13 +467,18 @@ async function importTables(
       },
     });
     // The tables do not determine these values, so a difference is expected.
-    warnings.push(...result.notes.filter((note) => !/^(user_version|application_id) /.test(note)));
-    const restored = withoutSequences(result.tables).map(({ name, action, rows }) => ({
-      name,
-      action: action as 'create' | 'replace',
-      rows,
-    }));
-    const hasUndo = !dryRun && restored.some(({ action }) => action === 'replace');
+    const notes = result.notes.filter((note) => !/^(user_version|application_id) /.test(note));
+    // The notes on a script describe statements that the caller has not written.
+    if (rows === undefined) warnings.push(...notes);
+    const restored: Tables =
+      rows ??
+      withoutSequences(result.tables).map(({ name, action, rows }) => ({
+        name,
+        action: action as 'create' | 'replace',
+        rows,
+      }));
+    const hasUndo =
+      !dryRun && restored.some(({ action }) => action === 'replace' || action === 'update');
     if (hasUndo) {
       if (undoIndex !== securedIndex && !(await isRestorable(options, node, undoIndex))) {
         warnings.push(
@@ -348,8 +496,25 @@ async function importTables(
     return { tables: restored, appliedIndex: result.index, undo };
   } catch (thrown) {
     const error = asQuorliteError(thrown);
-    throw amendError(error, { hint: hintFor(error) });
+    if (rows === undefined) throw amendError(error, { hint: hintFor(error) });
+    // The next attempt compares the rows again, so it could not resume this import.
+    const isLeftOver = hasBegun && error.outcome === 'not-applied' && error.code !== 'CONFLICT';
+    if (isLeftOver) await client.discardImport().catch(() => {});
+    throw rowsError(error, file);
   }
+}
+
+/** The lines of the script mean nothing to the caller. */
+function rowsError(error: QuorliteError, { name }: ImportFile): QuorliteError {
+  const message = error.message.replace(new RegExp(`^${name}(?::\\d+)?: `), '');
+  let hint = hintFor(error)?.replace(' yet: run the same restore again to resume', '');
+  if (error.sqliteCode === 'SQLITE_CONSTRAINT_FOREIGNKEY')
+    hint =
+      'nothing was changed: restore the missing parent rows first, or accept such rows with `allowDangling`';
+  else if (error.code === 'SQL_CONSTRAINT')
+    hint =
+      'nothing was changed: exclude the row that violates it in `where`, or change the current row that it collides with';
+  return amendError(error, { message, hint });
 }
 
 /** Flushes the log, and checks that the store covers `index`. False if that cannot be confirmed. */
@@ -377,12 +542,7 @@ function checkPlan({ tables, limits }: ImportPlan, mayReplace: boolean): void {
   const existing = withoutSequences(tables)
     .filter(({ action }) => action !== 'create')
     .map(({ name }) => name);
-  if (existing.length > 0 && !mayReplace) {
-    throw new QuorliteError('CONFLICT', `the database already has ${existing.join(', ')}`, {
-      retryable: false,
-      hint: 'nothing was changed: restore under another name with `as`, or discard the current rows with `replace`',
-    });
-  }
+  if (existing.length > 0 && !mayReplace) throw alreadyExists(existing);
   if (limits.length === 0) return;
   const settings = limits.map(({ setting, needs }) => `${setting}=${needs}`).join(' ');
   throw new QuorliteError('TRANSACTION_TOO_LARGE', limits.map(({ why }) => why).join('; '), {
@@ -394,8 +554,7 @@ function checkPlan({ tables, limits }: ImportPlan, mayReplace: boolean): void {
 function hintFor({ hint }: QuorliteError): string | undefined {
   if (hint?.includes('`allowDangling`'))
     return 'nothing was changed: restore the related tables together, or accept such rows with `allowDangling`';
-  if (hint?.includes('`restart`'))
-    return 'nothing was changed: wait for it to finish, or run quorlite import --discard';
+  if (hint?.includes('`restart`')) return UNFINISHED;
   if (hint?.includes('set `skip` to'))
     return 'nothing was changed: restore the whole database, or fork it with quorlite databases fork --at TIME';
   if (hint?.includes('`skip`')) return 'nothing was changed: restore under another name with `as`';

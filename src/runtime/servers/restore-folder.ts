@@ -29,6 +29,8 @@ import type { OpenStorage } from './storage.ts';
 import { readdirSync } from './unhooked-fs.ts';
 
 const CHECKPOINTS = 'checkpoint';
+/** How often a restore at startup logs its phase. */
+const PROGRESS_MS = 10_000;
 
 /** The caller must hold the directory's lock. */
 export interface FolderRestore extends Omit<ReplayOptions, 'prefix' | 'limits'> {
@@ -197,10 +199,12 @@ export async function restoreAtStart(
     );
   }
   logger.warn('restoring the newest backup', { from: options.store.label });
+  let phase = 'starting';
+  const reports = setInterval(() => logger.info('restore is running', { phase }), PROGRESS_MS);
   const { warnings, cluster, index, at, hash, verifiedIndex, tokens } = await restoreFolder(
-    options,
+    { ...options, progress: (text) => (phase = text) },
     {},
-  );
+  ).finally(() => clearInterval(reports));
   for (const warning of warnings) logger.warn(warning);
   logger.warn('backup restored and hash verified', { cluster, index, at, hash, verifiedIndex });
   if (tokens.advice !== null)

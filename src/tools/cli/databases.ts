@@ -24,6 +24,7 @@ import {
   withoutDatabase,
 } from './connection.ts';
 import { listChecked, warnOfExcess } from './exceeded-limits.ts';
+import { withClusterProgress } from './restore/progress.ts';
 import { keyOf, pointOf, SOURCE_FLAGS } from './restore/source.ts';
 import { printTable, rightAligned } from './table.ts';
 import { asUsage, UsageError } from './usage.ts';
@@ -180,7 +181,8 @@ async function fork(invocation: Invocation): Promise<void> {
   const created = await ask(invocation, positionals.slice(2), async (db, calls) => {
     // An unreachable cluster must fail long before the default timeout for a past state.
     await db.ready(calls);
-    return db.databases.fork(from, to, { ...options, timeoutMs: flags.integer('timeout') });
+    const work = db.databases.fork(from, to, { ...options, timeoutMs: flags.integer('timeout') });
+    return withClusterProgress(output, db, 'restore', work);
   });
   output.result(created, () =>
     output.line(`forked ${from} to ${to} (${formatBytes(created.bytes)})`),

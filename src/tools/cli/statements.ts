@@ -92,7 +92,8 @@ function cellsOf(statement: RunningStatement): string[] {
   return [...cells, textOf(statement)].map((cell) => oneLine(String(cell)));
 }
 
-function textOf({ sql, migration }: RunningStatement): string {
+function textOf({ sql, migration, phase }: RunningStatement): string {
+  if (phase !== undefined) return `${sql} ${phase}`;
   if (migration === undefined) return sql;
   const { name, statement, statements } = migration;
   if (statement === undefined) return `migration ${name}`;

@@ -46,7 +46,7 @@ export function StatementsView(): JSX.Element {
           Age: ({ ageMs }) => duration(ageMs),
           SQL: ({ sql }) => <span class="mono name">{sql}</span>,
           '': ({ id, kind, state }) =>
-            state === 'committed' ? (
+            state === 'committed' || kind === 'import' ? (
               <span class="soft">cannot be stopped</span>
             ) : (
               button({
@@ -111,10 +111,11 @@ function Totals(): JSX.Element | null {
   );
 }
 
-function State({ state, progress, waitingWriters }: RunningStatement): JSX.Element {
+function State({ state, phase, progress, waitingWriters }: RunningStatement): JSX.Element {
   return (
     <div>
       <div>{state}</div>
+      {phase && <div class="soft">{phase}</div>}
       {progress && (
         <div class="soft" title={`${count(progress.steps)} of ${count(progress.maxSteps)} steps`}>
           {Math.floor((100 * progress.steps) / progress.maxSteps)}% of its budget

@@ -17,6 +17,7 @@ import { withFlags } from './flags.ts';
 
 /** Interval between progress lines. On a terminal, each overwrites the previous one. */
 const PROGRESS_MS = { terminal: 200, log: 5000 } as const;
+const REPEAT_MS = 1000;
 const ERASE_LINE = '\r\u001b[K';
 const COLUMNS = ['table', 'action', ...rightAligned('rows read', 'rows loaded')];
 
@@ -34,6 +35,7 @@ export class Report {
   #shownAt = this.#began;
   #phase = '';
   #notesShown = 0;
+  #latest: ImportProgress | null = null;
 
   constructor(output: Output, name: string, options: ImportOptions) {
     this.#output = output;
@@ -54,7 +56,15 @@ export class Report {
       this.#note(`${setting} must rise from ${is} to ${needs}: ${why}`);
   }
 
-  progress({ phase, rows, totalRows }: ImportProgress): void {
+  /** Keeps reporting until `work` has finished, also while one step takes long, such as the final transaction. */
+  async during<T>(work: Promise<T>): Promise<T> {
+    const timer = setInterval(() => this.#latest && this.progress(this.#latest), REPEAT_MS);
+    return work.finally(() => clearInterval(timer));
+  }
+
+  progress(progress: ImportProgress): void {
+    const { phase, rows, totalRows } = progress;
+    this.#latest = progress;
     const now = performance.now();
     const isNewPhase = this.#inPlace && phase !== this.#phase;
     if (!isNewPhase && now - this.#shownAt < PROGRESS_MS[this.#inPlace ? 'terminal' : 'log'])
@@ -62,7 +72,10 @@ export class Report {
     [this.#shownAt, this.#phase] = [now, phase];
     const share =
       phase === 'loading' && totalRows ? `, ${Math.floor((100 * rows) / totalRows)} %` : '';
-    const line = `${phase}: ${counted(rows, this.#options.pages ? 'page' : 'row')}${share}`;
+    const waited = /checking|publishing/.test(phase)
+      ? `, after ${Math.round((now - this.#began) / 1000)} s`
+      : '';
+    const line = `${phase}: ${counted(rows, this.#options.pages ? 'page' : 'row')}${share}${waited}`;
     if (this.#inPlace) process.stderr.write(ERASE_LINE + line);
     else this.#note(line);
   }

@@ -67,16 +67,15 @@ export async function importFile(
   const report = new Report(output, options.tableFiles ? dirname(file.name) : file.name, options);
   speedUpBytes();
   try {
-    report.result(
-      await client.import(file, {
-        ...options,
-        onPlan: (plan) => report.plan(plan),
-        onProgress(progress) {
-          if (progress.phase === 'publishing') beforePublishing?.();
-          report.progress(progress);
-        },
-      }),
-    );
+    const importing = client.import(file, {
+      ...options,
+      onPlan: (plan) => report.plan(plan),
+      onProgress(progress) {
+        if (progress.phase === 'publishing') beforePublishing?.();
+        report.progress(progress);
+      },
+    });
+    report.result(await report.during(importing));
   } catch (error) {
     report.clear();
     if (!(error instanceof QuorliteError)) throw error;

@@ -2,7 +2,12 @@
 
 import { timeOf } from '../../../backup/restore/restore-point.ts';
 import { searchBackups, searchedDatabase } from '../../../backup/restore/search-log.ts';
-import type { BackupLogSearch, LoggedStatement, LogMatch } from '../../../node/backup-contract.ts';
+import type {
+  BackupLogSearch,
+  LoggedStatement,
+  LogMatch,
+  TableChange,
+} from '../../../node/backup-contract.ts';
 import type { ClusterStatus } from '../../../node/contract.ts';
 import { LogFilter, type NodeLogMatches } from '../../../node/reports/log-search.ts';
 import { MAIN_RECORD } from '../../../state-machine/modules/databases.ts';
@@ -20,7 +25,8 @@ import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';
 import { createNodeRequest } from '../survey/node-request.ts';
 import { printTable, rightAligned } from '../table.ts';
-import { asUsage } from '../usage.ts';
+import { asUsage, shellWord } from '../usage.ts';
+import { withClusterProgress } from './progress.ts';
 import {
   DATABASE_FLAG,
   databaseOf,
@@ -42,7 +48,7 @@ export const logCommand: Definition = {
     grep: {
       type: 'text',
       placeholder: 'TEXT',
-      help: 'Show only statements whose SQL contains TEXT, ignoring case; not a regular expression',
+      help: 'Show only statements whose SQL contains TEXT, ignoring case, quotes and spacing; not a regular expression',
     },
     since: {
       type: 'text',
@@ -53,7 +59,10 @@ export const logCommand: Definition = {
     'min-index': { type: 'integer', placeholder: 'INDEX', help: 'Lowest log index' },
     'max-index': { type: 'integer', placeholder: 'INDEX', help: 'Highest log index' },
     limit: { type: 'integer', help: 'Show the newest N log entries that match', defaultText: '20' },
-    values: { type: 'boolean', help: 'Show the values of bound parameters' },
+    values: {
+      type: 'boolean',
+      help: 'Show the values of bound parameters, also in the undo command',
+    },
     ...LOCATION_FLAGS,
     ...DATABASE_FLAG,
   },
@@ -66,7 +75,7 @@ It searches one database. For a deleted one, pass --from or --cluster, and an --
 ${URL_DETAILS}`,
   examples: [
     'quorlite log --grep DROP',
-    'quorlite log --grep orders --since 2027-01-31T02:55Z --values',
+    'quorlite log --grep "delete from orders" --since 2027-01-31T02:55Z --values',
     'quorlite log --grep DELETE --from ./backups --key backup.key',
   ],
   run,
@@ -95,7 +104,13 @@ async function run(invocation: Invocation): Promise<void> {
     const isCatalog = !isLocal && match.statements[0]!.sql.startsWith('databases.');
     const restore =
       start === null || isCatalog ? null : `${start} --index ${restoreIndex} ${ending}`;
-    return { ...match, restoreIndex, restore };
+    // The last statement is undone first, which restores parent rows before their children.
+    const changes = match.statements.flatMap((one) => one.changes ?? []).reverse();
+    const undo =
+      start === null || isLocal
+        ? []
+        : changes.map((change) => undoOf(`${start} --index ${restoreIndex}`, change, match.index));
+    return { ...match, restoreIndex, restore, undo };
   });
   output.result({ entries, warnings }, () => {
     printMatches(matches, output);
@@ -103,13 +118,50 @@ async function run(invocation: Invocation): Promise<void> {
     const last = entries.at(-1);
     if (!last?.restore) return;
     output.line();
-    output.line(`To restore the whole database to the state before entry ${last.index}:`);
-    output.line(`  ${oneLine(last.restore)}`);
-    if (!isLocal)
+    for (const { purpose, command } of last.undo) {
+      output.line(oneLine(`To ${purpose}:`));
+      output.line(`  ${oneLine(command)}`);
+    }
+    if (last.undo.some(({ command }) => command.includes(' --as '))) {
+      const retry = search.values ? '' : 'repeat this search with --values, or ';
       output.line(
-        'This undoes all later writes too. To restore one table, replace --yes with --table NAME.',
+        `To put back only the rows, ${retry}replace --as and its name with --where CONDITION.`,
       );
+    }
+    const loss = isLocal ? '' : ', which undoes all later writes too';
+    output.line(`To restore the whole database to the state before entry ${last.index}${loss}:`);
+    output.line(`  ${oneLine(last.restore)}`);
+    if (!isLocal && last.undo.length === 0)
+      output.line('To get a copy of one table, replace --yes with --table NAME --as NEW_NAME.');
   });
+}
+
+/** `start` is a restore command that selects the state before the entry `index`. */
+function undoOf(
+  start: string,
+  { action, table, where }: TableChange,
+  index: number,
+): { purpose: string; command: string } {
+  const command = `${start} --table ${shellWord(table)}`;
+  if (action === 'drop')
+    return { purpose: `restore the table that entry ${index} dropped`, command };
+  // Control characters are printed as escapes, which would change the condition.
+  if (where === undefined || oneLine(where) !== where) {
+    return {
+      purpose: `restore ${table} as it was before entry ${index}, beside the current table`,
+      command: `${command} --as ${shellWord(`${table}_before_${index}`)}`,
+    };
+  }
+  const rows = `${command} --where ${shellWord(where)}`;
+  if (action === 'delete')
+    return {
+      purpose: `put back the rows that entry ${index} deleted from ${table}`,
+      command: rows,
+    };
+  return {
+    purpose: `reset the rows that entry ${index} updated in ${table}, which discards their later changes too`,
+    command: `${rows} --replace`,
+  };
 }
 
 /** Throws `UsageError`. */
@@ -145,7 +197,7 @@ async function inStore(invocation: Invocation, search: BackupLogSearch): Promise
     name === undefined
       ? MAIN_RECORD
       : await inTemporaryFolder(opened, (options) => searchedDatabase(options, search, name));
-  return { ...(await searchBackups(opened, search, database)), source };
+  return { ...(await opened.watch(searchBackups(opened, search, database))), source };
 }
 
 async function inCluster(invocation: Invocation, search: BackupLogSearch): Promise<Found> {
@@ -167,9 +219,14 @@ async function inCluster(invocation: Invocation, search: BackupLogSearch): Promi
   } else if (next !== null) {
     const rest = { ...search, maxIndex: next, limit: search.limit! - matches.length };
     try {
-      const found = await withClient(target, ({ backups }) =>
-        backups.searchLog({ ...rest, key, timeoutMs: flags.integer('timeout') }),
-      );
+      const found = await withClient(target, (client) => {
+        const work = client.backups.searchLog({
+          ...rest,
+          key,
+          timeoutMs: flags.integer('timeout'),
+        });
+        return withClusterProgress(invocation.output, client, 'search', work);
+      });
       older = found.matches;
       warnings.push(...found.warnings);
     } catch (thrown) {

@@ -1,6 +1,7 @@
 /** `quorlite restore`: restores a backup into a data directory or a running cluster. */
 
 import { replayCluster, validTokens } from '../../../backup/restore/new-cluster.ts';
+import type { TableRestoreRequest } from '../../../node/restore-contract.ts';
 import { silentLogger } from '../../../platform/logger.ts';
 import {
   type FolderRestore,
@@ -89,7 +90,20 @@ export const restoreCommand: Command = {
       placeholder: 'NAME,…',
       help: 'With --table: restore the tables under these names, without their triggers',
     },
-    replace: { type: 'boolean', help: 'With --table: replace tables that exist' },
+    where: {
+      type: 'text',
+      placeholder: 'CONDITION',
+      help: 'With --table: put only the rows that match this SQL condition back into the existing table',
+    },
+    triggers: {
+      type: 'text',
+      placeholder: 'fire|skip',
+      help: 'With --where: whether triggers fire for the rows; those of search indexes always do',
+    },
+    replace: {
+      type: 'boolean',
+      help: 'With --table: replace tables that exist. With --where: overwrite matching rows that have other values',
+    },
     'allow-dangling': {
       type: 'boolean',
       help: 'With --table: accept rows whose foreign keys refer to no parent row afterwards',
@@ -104,17 +118,19 @@ prepared. The current data is backed up first, and the output includes an undo p
 that data back. The private key is sent to the node, which does not store it, and only over HTTPS or loopback. Other
 databases are unchanged. To recover a deleted database, use quorlite databases fork with --at.
 
-With a URL and --table, restores only those tables. Other tables are unchanged, and writes continue.`,
+With a URL and --table, restores only those tables. Other tables are unchanged, and writes continue. With --where,
+puts the matching rows of one table back in one transaction, with the rows that ON DELETE CASCADE removed with them.`,
   examples: [
     'quorlite restore --from ./backups --data-dir ./restored',
     'quorlite restore --config quorlite.toml --key backup.key --if-empty',
     'quorlite restore http://127.0.0.1:4001 --at 2027-01-31T02:55Z --yes',
     'quorlite restore http://127.0.0.1:4001 --at 2027-01-31T02:55Z --table orders --as orders_before',
+    'quorlite restore http://127.0.0.1:4001 --index 48210 --table orders --where "customer = 7"',
   ],
   run(invocation) {
     const { positionals, flags } = invocation;
     const tables = flags.text('table');
-    const stray = ['as', 'replace', 'allow-dangling'].find(
+    const stray = ['as', 'where', 'triggers', 'replace', 'allow-dangling'].find(
       (name) => flags.text(name) !== undefined,
     );
     if (stray !== undefined && tables === undefined)
@@ -154,6 +170,7 @@ async function intoCluster(invocation: Invocation): Promise<void> {
   }
   const result = await askCluster(
     invocation,
+    'restore',
     (backups, request) => backups.restore({ ...request, database, dryRun }),
     FOLDER_FLAGS,
   );
@@ -174,21 +191,22 @@ async function tablesIntoCluster(invocation: Invocation, tables: string): Promis
     database: databaseOf(invocation, false),
     tables: namesIn(tables),
     as: flags.text('as') === undefined ? undefined : namesIn(flags.text('as')!),
+    where: flags.text('where'),
+    triggers: flags.text('triggers') as TableRestoreRequest['triggers'],
     replace: flags.on('replace'),
     allowDangling: flags.on('allow-dangling'),
     dryRun: flags.on('dry-run'),
   };
   const result = await askCluster(
     invocation,
+    'restore',
     (backups, request) => backups.restoreTables({ ...request, ...options }),
     FOLDER_FLAGS,
   ).catch((error: unknown) => {
     if (!(error instanceof QuorliteError)) throw error;
     // The message may quote names and values from the backup.
-    const hint = error.hint
-      ?.replaceAll('`allowDangling`', '--allow-dangling')
-      .replace(/`(as|replace)`/g, '--$1');
-    throw amendError(error, { message: oneLine(error.message), hint });
+    const hint = error.hint && withFlags(error.hint);
+    throw amendError(error, { message: oneLine(withFlags(error.message)), hint });
   });
   if (!options.dryRun)
     await checkLimits(output, targetOf(invocation, positionals), options.database);
@@ -196,14 +214,30 @@ async function tablesIntoCluster(invocation: Invocation, tables: string): Promis
     printVerification(result, output);
     for (const { name, action, rows } of result.tables)
       output.line(`${action.padEnd(9)} table ${oneLine(name)}, ${counted(rows, 'row')}`);
-    output.line(options.dryRun ? UNCHANGED : `restored  at log index ${result.appliedIndex}`);
+    if (options.dryRun) output.line(UNCHANGED);
+    else if (result.appliedIndex === null) output.line('restored  no rows');
+    else output.line(`restored  at log index ${result.appliedIndex}`);
     if (result.undo === null) return;
     const replaced = result.tables.filter(({ action }) => action === 'replace');
     const names = shellWord(replaced.map(({ name }) => name).join());
     const source = [...positionals, ...databaseWords(invocation, options.database)];
     const command = `${restoreCommandFor(invocation, source)} --index ${result.undo.index}`;
-    output.line(oneLine(`to undo   ${command} --table ${names} --replace`));
+    if (options.where === undefined) {
+      output.line(oneLine(`to undo   ${command} --table ${names} --replace`));
+      return;
+    }
+    // At the undo point, the overwritten rows need not match the condition.
+    const [table, copy] = [shellWord(tables), shellWord(`${tables}_at_${result.undo.index}`)];
+    output.line(
+      oneLine(`to read the overwritten values: ${command} --table ${table} --as ${copy}`),
+    );
   });
+}
+
+function withFlags(text: string): string {
+  return text
+    .replaceAll('`allowDangling`', '--allow-dangling')
+    .replace(/`(as|replace|where|triggers)`/g, '--$1');
 }
 
 function namesIn(list: string): string[] {
@@ -277,7 +311,7 @@ async function intoFolder(invocation: Invocation): Promise<void> {
         'add --move-aside to move its files to a subdirectory, or choose another --data-dir',
       );
     }
-    const result = await restoreFolder(target, point);
+    const result = await source.watch(restoreFolder(target, point));
     output.result({ restored: true, ...result }, () => printFolder(result, target, output));
   } finally {
     storage.close();

@@ -31,8 +31,7 @@ import {
 import { loadGivenConfig, NODE_FLAGS, nodeFlagsShowing } from '../node-flags.ts';
 import { removeOnSignal } from '../stop-request.ts';
 import { asUsage, refuseFlags, shellWord, UsageError } from '../usage.ts';
-
-const PROGRESS_MS = 2000;
+import { withClusterProgress, withProgress } from './progress.ts';
 
 export const SOURCE_FLAGS: FlagSpecs = {
   from: {
@@ -76,6 +75,8 @@ export const DATABASE_FLAG: FlagSpecs = { database: DATABASE_FLAGS['database']! 
 /** A backup store that this process reads directly, and the node configuration from the flags. */
 export interface Source extends Omit<ReplayOptions, 'folder' | 'prefix'> {
   readonly resolved: ResolvedConfig;
+  /** Prints the progress of work on this source until it has finished. */
+  watch<T>(work: Promise<T>): Promise<T>;
 }
 
 /** Throws `UsageError`. */
@@ -127,7 +128,7 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
   }
   const key = keyOf(flags) ?? backup?.privateKey;
   speedUpBytes();
-  let reportedAt = Date.now();
+  let phase = 'starting';
   return {
     resolved,
     limits,
@@ -142,10 +143,9 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
       write: output.note,
     }),
     progress(text) {
-      if (output.json || Date.now() - reportedAt < PROGRESS_MS) return;
-      reportedAt = Date.now();
-      output.note(text);
+      phase = text;
     },
+    watch: (work) => withProgress(output, () => phase, work),
   };
 }
 
@@ -157,7 +157,8 @@ export async function inTemporaryFolder<T>(
   const path = mkdtempSync(join(temporaryDirectory(), 'quorlite-verify-'));
   const stopListening = removeOnSignal(path);
   try {
-    return await work({ ...source, folder: openEphemeralFolder(path), prefix: 'checkpoint' });
+    const folder = openEphemeralFolder(path);
+    return await source.watch(work({ ...source, folder, prefix: 'checkpoint' }));
   } finally {
     stopListening();
     removeEntry(path);
@@ -183,14 +184,15 @@ export function restoreCommandFor({ flags }: Invocation, source: readonly string
 /** The client ignores the URL's database, which may be deleted. `localFlags` are further flags that conflict with a URL. */
 export function askCluster<T>(
   invocation: Invocation,
+  kind: 'restore' | 'verify',
   ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,
   localFlags: readonly string[] = [],
 ): Promise<T> {
   const { flags, positionals } = invocation;
   refuseLocalFlags(flags, localFlags);
   const request = { ...pointOf(flags), key: keyOf(flags), timeoutMs: flags.integer('timeout') };
-  return whenReady(withoutDatabase(targetOf(invocation, positionals)), ({ backups }) =>
-    ask(backups, request),
+  return whenReady(withoutDatabase(targetOf(invocation, positionals)), (client) =>
+    withClusterProgress(invocation.output, client, kind, ask(client.backups, request)),
   );
 }
 

@@ -34,7 +34,7 @@ async function verify(invocation: Invocation): Promise<void> {
     ? await inTemporaryFolder(await openSource(invocation), (options) =>
         verifyBackup(options, point),
       )
-    : await askCluster(invocation, (backups, request) => backups.verify(request));
+    : await askCluster(invocation, 'verify', (backups, request) => backups.verify(request));
   output.result(report, () => printVerification(report, output));
 }
 
