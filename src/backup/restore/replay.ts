@@ -228,6 +228,8 @@ class Replay {
     const pageCacheBytes = Math.min(this.#options.limits.pageCacheBytes || Infinity, CACHE_BYTES);
     const options: OpenMachineOptions = {
       ...this.#options,
+      // A backup's writes do not count in the node's statement totals.
+      monitor: undefined,
       limits: { ...this.#options.limits, pageCacheBytes },
       storage: { snapshots, openPages: () => openFileBacking(folder, `${prefix}.pages`) },
     };
