@@ -12,6 +12,7 @@ import type { RestorePoint } from '../../node/restore-contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { tokens } from '../../state-machine/modules/tokens.ts';
 import { webhooks } from '../../state-machine/modules/webhooks.ts';
+import { badRequest } from '../../util/error.ts';
 import { listChains } from '../format/catalog.ts';
 import { findLaterMoves } from './later-moves.ts';
 import { type Replayed, type ReplayOptions, replay } from './replay.ts';
@@ -22,6 +23,8 @@ export type ReplayedCluster = Replayed & Predecessor;
 export interface BootstrapOptions extends Omit<FirstNode, 'snapshots'> {
   /** Drops webhooks, so that a clone does not notify the original's receivers. */
   readonly withoutWebhooks?: boolean | undefined;
+  /** Fails if the backup has webhooks, because only the operator knows whether the new cluster is a clone. */
+  readonly refusesWebhooks?: boolean | undefined;
   /** Retains tokens, although some may have been revoked since the backup. */
   readonly withTokens?: boolean | undefined;
 }
@@ -50,16 +53,26 @@ export async function replayCluster(
   }
 }
 
-/** Resolves to the id of the new cluster. */
+/** Resolves to the id of the new cluster. Throws `BAD_REQUEST` for refused webhooks. */
 export function bootstrapFromReplay(
   replayed: ReplayedCluster,
   options: BootstrapOptions,
 ): Promise<string> {
   const { machine, snapshots } = replayed;
+  if (options.refusesWebhooks && [...machine.databases.all()].some(hasWebhooks)) {
+    throw badRequest(
+      'the backup has webhooks, which the restored cluster would call',
+      'nothing was changed; add --with-webhooks if it replaces the original, or --without-webhooks for a copy',
+    );
+  }
   if (options.withoutWebhooks)
     for (const database of machine.databases.all()) dropAll(database, webhooks);
   if (!options.withTokens) dropAll(machine, tokens);
   return createSuccessor(replayed, { ...options, snapshots });
+}
+
+function hasWebhooks({ modules }: StateMachine): boolean {
+  return modules?.recordsIfAny(webhooks)?.isEmpty === false;
 }
 
 /** The ids of the API tokens in a state that have not expired by the wall-clock time `now`. */

@@ -40,6 +40,7 @@ export interface FolderRestore extends Omit<ReplayOptions, 'prefix' | 'limits'> 
   /** Tells the operator how to repeat this restore with tokens. */
   readonly howToKeepTokens: string;
   readonly withoutWebhooks?: boolean | undefined;
+  readonly refusesWebhooks?: boolean | undefined;
 }
 
 /** What a restore into a new cluster does with the backup's unexpired API tokens. */
@@ -156,7 +157,8 @@ async function build(
       tokens: tokensOf(size, options.withTokens, options.howToKeepTokens),
     };
   } catch (error) {
-    if (error instanceof QuorliteError && error.code === 'NOT_SUPPORTED') throw error;
+    const code = error instanceof QuorliteError ? error.code : null;
+    if (code === 'NOT_SUPPORTED' || code === 'BAD_REQUEST') throw error;
     if (!(error instanceof FileError || error instanceof QuorliteError)) throw error;
     throw new QuorliteError('STORAGE_FAILED', error.message, { cause: error });
   } finally {

@@ -105,7 +105,8 @@ describe('disaster recovery', () => {
     await db.database('a').webhooks.set('hook', { url, secret: 'sixteen characters' });
     await expect.poll(() => warned.join()).toContain('URLs of webhooks');
     await db.backups.flush();
-    await site.restored('whole');
+    expect((await site.restore('whole')).stderr).toContain('add --with-webhooks');
+    await site.restored('whole', '--with-webhooks');
     await site.restored('copy', '--without-webhooks');
     expect(await (await site.start('whole')).client.database('a').webhooks.list()).toHaveLength(1);
     expect(await (await site.start('copy')).client.database('a').webhooks.list()).toEqual([]);

@@ -101,13 +101,14 @@ test('a non-empty directory is rejected or moved aside, and restores do not run 
   expect(both.map(({ code }) => code).sort()).toEqual([0, 2]);
 });
 
-test('a restore can omit webhooks', async () => {
+test('a restore keeps or omits webhooks only on request', async () => {
   const site = new Site();
   const { client: db, url } = await site.begin({}, { listen: '127.0.0.1:0' });
   await db.settings.set({ changeMs: 3_600_000 });
   await db.webhooks.set('hook', { url, secret: 'sixteen characters' });
   await db.backups.create();
-  await site.restored('whole');
+  expect((await site.restore('whole')).stderr).toContain('add --with-webhooks');
+  await site.restored('whole', '--with-webhooks');
   await site.restored('copy', '--without-webhooks');
   expect(await (await site.start('whole')).client.webhooks.list()).toHaveLength(1);
   expect(await (await site.start('copy')).client.webhooks.list()).toEqual([]);

@@ -42,7 +42,8 @@ import {
 import { printVerification } from './verify.ts';
 
 const UNCHANGED = 'dry run   nothing was changed';
-const FOLDER_FLAGS = ['if-empty', 'required', 'move-aside', 'with-tokens', 'without-webhooks'];
+const WEBHOOK_FLAGS = ['with-webhooks', 'without-webhooks'];
+const FOLDER_FLAGS = ['if-empty', 'required', 'move-aside', 'with-tokens', ...WEBHOOK_FLAGS];
 
 /** Also available as `quorlite backup restore`. */
 export const restoreCommand: Command = {
@@ -74,6 +75,10 @@ export const restoreCommand: Command = {
       type: 'boolean',
       help: 'Without a URL: keep the API tokens, including those revoked since the restore point',
       defaultText: 'backup.restoreTokens, or else drop them',
+    },
+    'with-webhooks': {
+      type: 'boolean',
+      help: 'Without a URL: keep the webhooks, for a cluster that replaces the original',
     },
     'without-webhooks': {
       type: 'boolean',
@@ -111,7 +116,8 @@ export const restoreCommand: Command = {
   },
   details: `Without a URL, restores all databases into the data directory of a stopped node, with the flags of quorlite serve.
 The node becomes the only voter of a NEW cluster. The other nodes join it with empty data directories.
-API tokens are dropped unless you pass --with-tokens.
+API tokens are dropped unless you pass --with-tokens. If the backup has webhooks, pass --with-webhooks or
+--without-webhooks; --if-empty keeps them by default.
 
 With a URL, replaces all data of one database in one log entry. Its writes are rejected while the restore is
 prepared. The current data is backed up first, and the output includes an undo point: the log index to restore to get
@@ -277,6 +283,8 @@ async function intoFolder(invocation: Invocation): Promise<void> {
   const point = pointOf(flags);
   if (flags.on('if-empty') && flags.on('move-aside'))
     throw new UsageError('pass either --if-empty or --move-aside, not both');
+  if (WEBHOOK_FLAGS.every((name) => flags.on(name)))
+    throw new UsageError('pass either --with-webhooks or --without-webhooks, not both');
   refuseUnreadFile(invocation.flags, invocation.env);
   const source = await openSource(invocation);
   const { resolved, platform } = source;
@@ -291,6 +299,7 @@ async function intoFolder(invocation: Invocation): Promise<void> {
       withTokens: keepsTokens(invocation, source),
       howToKeepTokens: 'restore again with --with-tokens --move-aside before you start the node',
       withoutWebhooks: flags.on('without-webhooks'),
+      refusesWebhooks: ![...WEBHOOK_FLAGS, 'if-empty'].some((name) => flags.on(name)),
     };
     const isRequired =
       flags.text('required') === undefined
