@@ -6,6 +6,7 @@ import { open, overriding, sameThread, seededChooser, Trio } from '../../test/su
 import type { Engine } from '../../wasm/engine.ts';
 import { FUEL_PER_STEP } from '../../wasm/limits.ts';
 import { loadPreviousEngine } from '../../wasm/load/previous-node.ts';
+import { ENTRY_DEFERS_EARLY } from '../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { Operation } from '../wire/operation.ts';
 import type { StateMachine } from './contract.ts';
@@ -114,6 +115,7 @@ describe('three replicas under a random workload', { timeout: 900_000 }, () => {
       const trio = new Trio(seed + 100);
       // Seed 1 stays at feature level 1.
       if (seed > 1) trio.raise();
+      if (seed > 2) trio.flags = ENTRY_DEFERS_EARLY;
       if (seed === 4) trio.apply({ op: 'settings', patch: { changeMs: 1e9 } });
       trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
       const codes = new Set<string>();
