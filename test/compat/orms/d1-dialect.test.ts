@@ -153,6 +153,8 @@ const SCENARIOS: { [name: string]: Call[] } = {
     'INSERT INTO child VALUES (last_insert_rowid(), "changes()") RETURNING *',
     { exec: 'UPDATE child SET note = last_insert_rowid()' },
     ['INSERT INTO t DEFAULT VALUES', 'SELECT last_insert_rowid(), changes()'],
+    { exec: 'INSERT INTO t DEFAULT VALUES' },
+    'SELECT last_insert_rowid()',
     ROWS,
     { sql: 'SELECT $2 AS a, $1 AS b, $2 AS c', params: [1, 2] },
     { sql: 'SELECT ?2 AS a, ? AS b, ?1 AS c, "s" AS d', params: [1, 2, 3] },
@@ -275,6 +277,14 @@ test.each(['last_insert_rowid', 'changes', 'total_changes'])(
     expect(stored).toEqual(name === 'last_insert_rowid' ? [1, 1, 1, 1] : []);
   },
 );
+
+test.each([';', '\n'])('the last rowid includes a script with the separator %j', async (end) => {
+  const DB = d1((await nodeWith('CREATE TABLE t (a)')).db, D1);
+  await DB.prepare('INSERT INTO t VALUES (1)').run();
+  await DB.exec(['INSERT INTO t VALUES (2)', 'INSERT INTO t VALUES (3)', 'SELECT 1'].join(end));
+  const { results, meta } = await DB.prepare('SELECT last_insert_rowid() AS id').run();
+  expect([results, meta.last_row_id]).toEqual([[{ id: 3 }], 3]);
+});
 
 test('sessions share the last rowid with their database', async () => {
   const DB = d1((await nodeWith('CREATE TABLE t (a)')).db, D1);

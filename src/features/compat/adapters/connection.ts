@@ -162,9 +162,10 @@ export class Connection implements Runner {
     return this.client.txn(list, { ...this.#forWrites, signal });
   }
 
-  /** Runs a script atomically, and returns the number of its statements. */
-  async script(sql: string): Promise<number> {
-    return (await this.client.batch(sql, this.#forWrites)).results.length;
+  /** Runs a script atomically, and returns the result of each statement. */
+  async script(sql: string): Promise<readonly ArrayResult[]> {
+    // Only a batch that is not atomic has errors among its results.
+    return (await this.client.batch(sql, this.#forWrites)).results as readonly ArrayResult[];
   }
 
   /** With `locks`, a concurrent transaction takes the write lock. */

@@ -39,8 +39,8 @@ export class Counters {
     return withD1Marker(`PRAGMA quorlite_counters = '0,${this.#rowid}';`);
   }
 
-  /** Runs a call and notes its last rowid. A script returns only the number of its statements. */
-  async track<T extends readonly ArrayResult[] | number>(
+  /** Runs a call and notes its last rowid. */
+  async track<T extends readonly ArrayResult[]>(
     statements: readonly string[],
     run: () => Promise<T>,
   ): Promise<T> {
@@ -52,7 +52,7 @@ export class Counters {
     try {
       const results = await run();
       // Of concurrent inserts, either could be the one that the application means.
-      if (typeof results !== 'number' && this.#inserts === before)
+      if (this.#inserts === before)
         rowid = results.findLast((one) => one.lastInsertRowid)?.lastInsertRowid ?? null;
       return results;
     } finally {

@@ -2,7 +2,7 @@
 
 import { skipBlank } from '../../../../sql/tokenizer.ts';
 import { isClientError } from '../../../../util/error.ts';
-import { requireMethod } from '../connection.ts';
+import { type ArrayResult, requireMethod } from '../connection.ts';
 import { d1Error, throwAsD1 } from './errors.ts';
 import { type Executor, statementsOf } from './executor.ts';
 import { D1PreparedStatement, type D1Result, toD1Result } from './statement.ts';
@@ -51,10 +51,11 @@ export class D1Database extends D1Queries {
   /** Runs a SQL script atomically. Statements may span lines. */
   async exec(query: string): Promise<{ count: number; duration: number }> {
     const start = performance.now();
-    const count = await runScript(this.executor, query).catch((error) =>
+    const results = await runScript(this.executor, query).catch((error) =>
       throwAsD1(error, 'D1_EXEC_ERROR'),
     );
-    return { count, duration: performance.now() - start };
+    this.executor.noteInserts(results);
+    return { count: results.length, duration: performance.now() - start };
   }
 
   /**
@@ -88,21 +89,21 @@ export class D1Database extends D1Queries {
  * D1 also ends a statement at the end of a line. That interpretation is tried if the script has a syntax error, or is
  * refused, which can precede a syntax error.
  */
-async function runScript(executor: Executor, sql: string): Promise<number> {
-  const count = executor.script(sql);
-  if (typeof sql !== 'string' || !sql.includes('\n')) return count;
+async function runScript(executor: Executor, sql: string): Promise<readonly ArrayResult[]> {
+  const results = executor.script(sql);
+  if (typeof sql !== 'string' || !sql.includes('\n')) return results;
   // It can fail before the call below starts.
-  count.catch(() => {});
-  return executor.asOneWrite((own) => count.catch((error) => runLines(own, sql, error)));
+  results.catch(() => {});
+  return executor.asOneWrite((own) => results.catch((error) => runLines(own, sql, error)));
 }
 
-async function runLines(executor: Executor, sql: string, error: unknown): Promise<number> {
+async function runLines(executor: Executor, sql: string, error: unknown): Promise<ArrayResult[]> {
   if (!isSyntaxError(error) && !isRefusal(error)) throw error;
   const lines = sql.split('\n').filter((line) => skipBlank(line, 0, true) < line.length);
   const { results } = await executor
     .atomically(lines.flatMap((statement) => statementsOf({ statement, params: [] })))
     .catch((second) => Promise.reject(isSyntaxError(second) ? error : second));
-  return results.length;
+  return results;
 }
 
 function isRefusal(error: unknown): boolean {

@@ -165,14 +165,14 @@ export class Executor {
     return { results: await this.#counters.track(texts, () => run(statements, prefix)), bytes };
   }
 
-  /** Runs a script in one transaction, and returns the number of its statements. */
-  async script(sql: string): Promise<number> {
-    const run = (text: string): Promise<number> =>
+  /** Runs a script in one transaction, and returns the result of each statement. */
+  async script(sql: string): Promise<readonly ArrayResult[]> {
+    const run = (text: string): Promise<readonly ArrayResult[]> =>
       this.withConnection(
         (connection, { onSent }) => {
-          const count = connection.script(text);
+          const results = connection.script(text);
           onSent?.();
-          return count;
+          return results;
         },
         // A script is a write, whatever its first statement is.
         [ANY_WRITE, { sql: String(text), params: [] }],
@@ -182,8 +182,14 @@ export class Executor {
     const prefix = this.#counters.prefixOf(texts);
     return this.#counters.track(texts, async () => {
       if (prefix === null) return run(texts.join('') || sql);
-      return (await run(prefix + texts.join('')).catch(throwWithoutPrefix)) - 1;
+      return (await run(prefix + texts.join('')).catch(throwWithoutPrefix)).slice(1);
     });
+  }
+
+  /** Records the last inserted rowid for `meta.last_row_id`. */
+  noteInserts(results: readonly ArrayResult[]): void {
+    const last = results.findLast(({ lastInsertRowid }) => lastInsertRowid);
+    if (last) this.#lastRowId = Number(last.lastInsertRowid);
   }
 
   /** `prefix` is a statement that runs first, and has no result. */
@@ -226,11 +232,8 @@ export class Executor {
     bytes: number,
   ): StatementOutput {
     const { columns, rows, index } = results.at(-1)!;
-    let changes = 0;
-    for (const { rowsAffected, lastInsertRowid } of results) {
-      changes += rowsAffected;
-      if (lastInsertRowid) this.#lastRowId = Number(lastInsertRowid);
-    }
+    const changes = results.reduce((sum, { rowsAffected }) => sum + rowsAffected, 0);
+    this.noteInserts(results);
     this.seen = Math.max(this.seen ?? 0, index);
     const meta = {
       duration,
