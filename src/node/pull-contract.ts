@@ -21,6 +21,8 @@ export interface PullCall {
 export interface PullSource {
   /** While a runtime has set this, the node refuses all pulls and actions with its error. */
   refuseUsers?: (() => QuorliteError) | undefined;
+  /** While a runtime has set this, the node refuses each action for which it returns an error, and uploads that contain one. */
+  refuseAction?: ((name: string) => QuorliteError | null) | undefined;
   /** Returns one part of the response. Fails with `NOT_READY` without a valid definition, or if this node lags. */
   pull(call: PullCall, done: Callback<Uint8Array>): () => void;
 }

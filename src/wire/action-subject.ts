@@ -25,6 +25,22 @@ export function bindSubject(operation: Uint8Array, subject: string): Uint8Array 
   return out.view();
 }
 
+/** The names of the actions that an `action` or `upload` calls. */
+export function actionsCalledBy(operation: Uint8Array): string[] {
+  const input = new ByteReader(operation, 1);
+  if (operation[0] === Op.action) return [nameOf(operation)];
+  UPLOAD_HEAD.read(input);
+  return UPLOADED_WRITES.read(input)
+    .filter(({ isRejected, body }) => !isRejected && body[0] === Op.action)
+    .map(({ body }) => nameOf(body));
+}
+
+function nameOf(action: Uint8Array): string {
+  const input = new ByteReader(action, 1);
+  input.skip(input.uint());
+  return input.text();
+}
+
 function isUploadOfActions(operation: Uint8Array): boolean {
   if (operation[0] !== Op.upload) return false;
   const input = new ByteReader(operation, 1);

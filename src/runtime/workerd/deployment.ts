@@ -12,6 +12,8 @@ export interface DeployResult {
   readonly migrationError: QuorliteError | null;
   /** Whether the deployed sharing rules are in force. */
   readonly isInForce: boolean;
+  /** The actions of a higher stored version that the deployed one lacks, as after a rollback. */
+  readonly undeployedActions: readonly string[];
 }
 
 /**
@@ -77,7 +79,7 @@ export class Deployment {
     // Devices get signals only for the writes after that.
     await this.#node.waking;
     const schemaBefore = this.#schemaChangedAt;
-    const { migrationError, isInForce } = await this.#deploy();
+    const { migrationError, isInForce, undeployedActions } = await this.#deploy();
     const isDeployed = migrationError === null && isInForce;
     // A restore may have finished after the attempt's reads.
     if (isDeployed && this.#schemaChangedAt !== schemaBefore) return this.#attempt();
@@ -92,6 +94,16 @@ export class Deployment {
             'the deployed sharing definition is not in force, so actions and pulls wait',
             'deploy a valid definition with a higher version',
           );
+    this.#inside.pulls!.refuseAction =
+      undeployedActions.length === 0
+        ? undefined
+        : (name) =>
+            undeployedActions.includes(name)
+              ? this.#refusal(
+                  `the deployed sharing definition lacks the action ${name}, so its calls wait`,
+                  'deploy a higher version that has or retires the action',
+                )
+              : null;
     this.#failures = isDeployed ? 0 : this.#failures + 1;
     this.#retryAt = this.#node.platform.clock.monotonicMs() + backoff(RETRY_MS, this.#failures);
     this.#schemaAt = this.#schemaChangedAt;

@@ -117,14 +117,13 @@ export async function deploy(
   const migrationError = await errorOf(node, 'migration failed: serving only administrators', () =>
     migrator?.(node),
   );
-  const sharingError = await errorOf(
-    node,
-    'sharing failed: actions and pulls wait',
-    () => sharing && applySharing(node, sharing, migrationError === null),
-  );
+  let undeployedActions: readonly string[] = [];
+  const sharingError = await errorOf(node, 'sharing failed: actions and pulls wait', async () => {
+    if (sharing) undeployedActions = await applySharing(node, sharing, migrationError === null);
+  });
   // After `share`, which usually repairs what the migrations of its release have invalidated.
   if (migrator && schemaBefore !== (await schemaVersionOf(service))) await logInvalidated(node);
-  return { migrationError, isInForce: sharingError === null };
+  return { migrationError, isInForce: sharingError === null, undeployedActions };
 }
 
 /** Logs the error too. */
@@ -177,22 +176,35 @@ async function applyList(node: ObjectNode, migrations: readonly Migration[]): Pr
   logDropped(node, findDroppedTriggers(triggers, scriptsOf(pending)));
 }
 
-/** Throws unless the rules of `sharing` are in force afterwards. */
+/** Throws unless the rules of `sharing` are in force afterwards. Returns the stored actions that it lacks. */
 async function applySharing(
   { service, platform, logger }: ObjectNode,
   sharing: SharingDefinition,
   isMigrated: boolean,
-): Promise<void> {
+): Promise<string[]> {
   const exists = (await query(service, HAS_SHARING)).rows.length > 0;
   const [version, stored] = (exists && (await query(service, READ_SHARING)).rows[0]) || [];
   // `share` would not write either, but its checks would slow every wake.
-  if (stored === canonicalJson(sharing)) return;
+  if (stored === canonicalJson(sharing)) return [];
   // A rollback cannot lower the version, because devices may have queued calls under the higher one.
   if (Number(version) > sharing.version) {
-    if (onlyExtends(JSON.parse(stored as string), sharing)) return;
+    const newer: SharingDefinition = JSON.parse(stored as string);
+    if (onlyExtends(newer, sharing)) {
+      const added = Object.keys(newer.actions).filter(
+        (one) => !Object.hasOwn(sharing.actions, one),
+      );
+      if (added.length > 0) {
+        logger.warn('calls wait for actions that the deployed sharing definition lacks', {
+          database: service.status().clusterId,
+          actions: added.join(),
+          hint: `deploy them, or list them as retired in version ${Number(version) + 1}`,
+        });
+      }
+      return added;
+    }
     throw new QuorliteError(
       'VERSION_MISMATCH',
-      `version ${version} of the sharing definition is stored, and changes rules of the deployed version ${sharing.version}`,
+      `version ${version} of the sharing definition is stored, and shares more data or has other rules than the deployed version ${sharing.version}`,
       {
         hint: `nothing was stored; deploy the rules that you want as version ${Number(version) + 1}`,
       },
@@ -206,6 +218,7 @@ async function applySharing(
   const client = createEmbeddedClient(service, { platform });
   const { warnings = [] } = await client.share(sharing).finally(() => client.close());
   for (const warning of warnings) logger.warn('sharing definition', { warning });
+  return [];
 }
 
 async function appliedIds(service: NodeService): Promise<Set<unknown>> {

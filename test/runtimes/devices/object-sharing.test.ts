@@ -89,7 +89,7 @@ async function device(url: string, token: () => string | Promise<string>) {
   await client.ready({ timeoutMs: 60_000 });
   const sees = (text: string, sql = 'SELECT name FROM lists') =>
     eventually(async () => (await client.queryColumn(sql)).includes(text));
-  return { client, sees };
+  return { client, sees, sync: node.sync! };
 }
 
 /** A device without a database. It pulls all its rows at each signal. */
@@ -195,22 +195,25 @@ describe.skipIf(MISSING_WORKERD)(`shared data ${MISSING_WORKERD}`, { timeout: 24
 
   test.concurrent('users wait while the deployed rules are not in force, and lose no call', async () => {
     const db = await database('stricter');
-    const { client } = await device(db.url, () => tokenOf('ada'));
+    const { client, sync } = await device(db.url, () => tokenOf('ada'));
     const admin = adminOf(db.url);
     const headers = { authorization: `Bearer ${tokenOf('ada')}` };
-    /** Returns the responses to an action and to a pull. */
     async function deploy(version: number, actions: object): Promise<string[]> {
       await db.state({ sharing: { ...LISTS, version, actions: { ...LISTS.actions, ...actions } } });
       await db.asleep();
+      return responses();
+    }
+    /** The responses to an action and to a pull. */
+    async function responses(): Promise<string[]> {
       const args = JSON.stringify({ args: { group: 'g', who: 'eve' } });
       const json = { ...headers, 'content-type': 'application/json' };
       const binary = { ...headers, 'content-type': 'application/octet-stream' };
       const pull = new PullExchange(FIRST_PULL).next() as Uint8Array<ArrayBuffer>;
-      const responses = [
+      const both = [
         await fetch(`${db.url}/v1/actions/remove`, { method: 'POST', headers: json, body: args }),
         await fetch(`${db.url}/v1/sync/pull`, { method: 'POST', headers: binary, body: pull }),
       ];
-      return Promise.all(responses.map(async (one) => (one.ok ? 'ok' : (await one.json()).code)));
+      return Promise.all(both.map(async (one) => (one.ok ? 'ok' : (await one.json()).code)));
     }
     const WAITS = ['NOT_READY', 'NOT_READY'];
     const lax = { remove: { ...LISTS.actions.remove, allow: ['owner', 'editor'] } };
@@ -231,6 +234,26 @@ describe.skipIf(MISSING_WORKERD)(`shared data ${MISSING_WORKERD}`, { timeout: 24
     await call.confirmed;
     expect(await admin.queryColumn('SELECT id FROM items')).toEqual(['a']);
     expect(await deploy(1, strict)).toEqual(['FORBIDDEN', 'ok']);
+
+    // The action that only the stored version has waits, also in an upload.
+    const args = { group: 'g', id: 'a' };
+    const again = await fetch(`${db.url}/v1/actions/again`, {
+      method: 'POST',
+      headers: { ...headers, 'content-type': 'application/json' },
+      body: JSON.stringify({ args }),
+    });
+    expect(await again.json()).toMatchObject({ code: 'NOT_READY' });
+    const queued = await client.act('again' as 'tick', args);
+    await eventually(async () =>
+      /lacks the action again/.test(`${sync.status().lastError?.message}`),
+    );
+    const lists = { ...LISTS.tables.lists, columns: ['id'] };
+    await db.state({ sharing: { ...LISTS, actions, tables: { ...LISTS.tables, lists } } });
+    await db.asleep();
+    // So does everything, if the stored version shares a column that the deployed one does not.
+    expect(await responses()).toEqual(WAITS);
+    await deploy(4, actions);
+    await queued.confirmed;
   });
 
   test.concurrent('with 1,000 groups, a device downloads little for a row, an action or a full feed', async () => {

@@ -9,6 +9,7 @@ import { operationBytes } from '../../../node/writes/encode-command.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { hasRight } from '../../../wire/access/grant.ts';
 import { tableScopeOf } from '../../../wire/access/scope.ts';
+import { actionsCalledBy } from '../../../wire/action-subject.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import { CLUSTER_SHARE, type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
 import { readLoggedStatements } from '../../../wire/logged-statements.ts';
@@ -249,8 +250,12 @@ function admitUserWrite(
 ): void {
   const isAllowed = hasActions || isAboutSession(operation);
   guard.needs(isAllowed ? 'sync' : 'write');
-  const refuseUsers = guard.context.service.inside?.pulls?.refuseUsers;
+  const { refuseUsers, refuseAction } = guard.context.service.inside?.pulls ?? {};
   if (hasActions && refuseUsers) throw refuseUsers();
+  for (const name of hasActions && refuseAction ? actionsCalledBy(operation) : []) {
+    const refusal = refuseAction?.(name);
+    if (refusal) throw refusal;
+  }
   if (!isPaid) guard.share?.count(hasActions ? 'writes' : 'sessions');
   checkBounds(guard, operation, false);
 }

@@ -505,7 +505,9 @@ test.each([
 
 test.each([
   [{ actions: { ...LISTS.actions, again: LISTS.actions.tick } }, true],
-  [{ tables: { ...LISTS.tables, lists: { columns: ['id', 'name', 'x'], group: 'id' } } }, true],
+  [{ tables: { ...LISTS.tables, lists: { columns: ['id', 'name', 'x'], group: 'id' } } }, false],
+  [{ tables: { ...LISTS.tables, notes: { columns: ['id'], group: 'id' } } }, false],
+  [{ tables: { ...LISTS.tables, notes: { columns: [], group: 'id' } } }, true],
   [{ tables: { ...LISTS.tables, lists: { columns: ['id', 'name'], everyone: true } } }, false],
   [{ actions: { ...LISTS.actions, tick: { ...LISTS.actions.tick, allow: ['guest'] } } }, false],
   [{ actions: {} }, false],

@@ -20,7 +20,7 @@ export function canonicalJson(definition: unknown): string {
   }
 }
 
-/** Whether `newer` only adds tables, columns and actions to `older`, so that each rule of `older` is still in force. */
+/** Whether `newer` keeps each rule of `older`, and sends devices nothing more. It may add actions, and tables that are not sent. */
 export function onlyExtends(newer: SharingDefinition, older: SharingDefinition): boolean {
   const isSame = (one: unknown, other: unknown): boolean =>
     canonicalJson([one]) === canonicalJson([other]);
@@ -34,7 +34,10 @@ export function onlyExtends(newer: SharingDefinition, older: SharingDefinition):
   const keepsActions = Object.entries(older.actions).every(([name, action]) =>
     isSame(action, newer.actions[name]),
   );
-  return keepsTables && keepsActions && isSame(older.members, newer.members);
+  const sendsMore = Object.entries(newer.tables).some(([name, { columns }]) =>
+    columns.some((column) => !older.tables[name]?.columns?.includes(column)),
+  );
+  return keepsTables && !sendsMore && keepsActions && isSame(older.members, newer.members);
 }
 
 /** The changes by which `next` would reject calls that `previous` accepts. */
