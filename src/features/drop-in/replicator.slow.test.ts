@@ -6,6 +6,7 @@ import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
 import { createVirtualWorld } from '../../tools/simulator/virtual/world.ts';
 import { defineFunction } from './engine/functions.ts';
+import { listenToUpdates } from './engine/update-hook.ts';
 
 const SCHEMA = `
   CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);
@@ -126,6 +127,16 @@ describe.each([
       expect(kept).not.toEqual(seen);
       expect(await stored()).toEqual(kept.flat());
       expect(db.connection.local.totalChanges).toBe(totalChanges);
+    });
+
+    test('is not replayed for an update hook that was set after its writes', async () => {
+      const rows: bigint[] = [];
+      await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+      listenToUpdates(db.connection.local, (_action, _schema, _table, rowid) => rows.push(rowid));
+      file.loseLock();
+      await node.client.execute('INSERT INTO other VALUES (1)');
+      await expect(db.exec('COMMIT')).rejects.toMatchObject({ codeName: 'SQLITE_BUSY_SNAPSHOT' });
+      expect(rows).toEqual([]);
     });
 
     test('becomes a writer unless a row that it has read has changed', async () => {
@@ -280,6 +291,21 @@ describe.each([
         }),
       );
       expect(await stored('SELECT id FROM t ORDER BY v')).toEqual(ids.flat());
+    });
+
+    test('never reports a row twice to an update hook', async () => {
+      const rows: bigint[] = [];
+      listenToUpdates(db.connection.local, (_action, _schema, _table, rowid) => rows.push(rowid));
+      file.beforeCommit = async () => {
+        file.beforeCommit = async () => {};
+        file.loseLock();
+        await node.client.execute('INSERT INTO t (v) VALUES (1)');
+      };
+      const insert = 'INSERT INTO t (v) VALUES (2)';
+      await expect(db.exec(insert)).rejects.toMatchObject({ codeName: 'SQLITE_BUSY_SNAPSHOT' });
+      expect([rows, await stored()]).toEqual([[1n], [1]]);
+      await db.exec(insert);
+      expect([rows, file.locks]).toEqual([[1n, 2n], 2]);
     });
 
     test('is not sent if it changes nothing', async () => {

@@ -12,6 +12,7 @@ import type { Snapshot } from './cluster-file.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import type { LocalDatabase } from './engine/database.ts';
+import { hasUpdateHook } from './engine/update-hook.ts';
 import {
   databaseLocked,
   isClusterError,
@@ -457,7 +458,8 @@ export class Replicator implements TransactionOwner {
     const { local } = this;
     const { commitsPages } = this.#options;
     const isVacuum = source().kind === 'vacuum';
-    const callsApplication = commitsPages && this.compiler.callsApplication(source());
+    const callsApplication =
+      hasUpdateHook(local) || (commitsPages && this.compiler.callsApplication(source()));
     try {
       for (const file of targets) yield* this.#enterQueue(file);
       if (isVacuum && !commitsPages) {

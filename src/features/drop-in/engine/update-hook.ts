@@ -6,6 +6,12 @@ import { typedPointerTo } from './host-functions.ts';
 /** `action` is the authorizer's code for INSERT, UPDATE or DELETE. It must not throw. */
 export type UpdateListener = (action: number, schema: string, table: string, rowid: bigint) => void;
 
+const DEFINITION = 'update hook';
+
+export function hasUpdateHook(local: LocalDatabase): boolean {
+  return local.definitions.has(DEFINITION);
+}
+
 /** Call it once for a connection, because its function pointer lasts as long. */
 export function listenToUpdates(local: LocalDatabase, listener: UpdateListener): void {
   const { instance } = local;
@@ -15,5 +21,7 @@ export function listenToUpdates(local: LocalDatabase, listener: UpdateListener):
   }
   const pointer = typedPointerTo(local, ['i32', 'i32', 'i32', 'i32', 'i64'], 'void', hook);
   local.x['sqlite3_update_hook']!(local.db, pointer, 0);
-  local.definitions.set('update hook', (other) => listenToUpdates(other, listener));
+  // A replay would report the earlier rows of an open transaction.
+  local.interventions++;
+  local.definitions.set(DEFINITION, (other) => listenToUpdates(other, listener));
 }

@@ -16,6 +16,7 @@ import {
   hasData,
   inspect,
   markerText,
+  PLACEHOLDER,
   placeOf,
   stampHeader,
   writeStart,
@@ -96,6 +97,29 @@ export function placeMarker(
     kept: kept || sidecar.readRecord()?.kept,
   });
   return keptName && sidecar.pathOf(keptName);
+}
+
+/** Creates the placeholder and its directory, unless there is a file. */
+export function createPlaceholder(path: string): void {
+  createDirectories(dirname(path));
+  try {
+    writeFileSync(path, PLACEHOLDER, { flag: 'wx' });
+    inheritOwner(path);
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') throw error;
+  }
+}
+
+/** Replaces the file with the placeholder. If it has data, it moves into the sidecar, and its name there is returned. The caller holds the lock. */
+export function placePlaceholder(sidecar: Sidecar): string | null {
+  const { file } = sidecar;
+  const isKept = hasData(inspect(file)) || journalBeside(file);
+  const keptName = isKept ? `original-${timeLabel()}.db` : null;
+  const placeholder = sidecar.pathOf('marker');
+  writeFileSync(placeholder, PLACEHOLDER);
+  copyPermissions(statSync(file), placeholder);
+  sidecar.replaceFile(placeholder, keptName);
+  return keptName;
 }
 
 /** Keeps the file in its sidecar, and leaves nothing at its path. Returns its new path. */

@@ -1,5 +1,5 @@
 /** Separates other programs' reads of a mirror from its updates: in time if they finish soon, and otherwise by a new file. */
-import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HEADER } from '../../../../wasm/file-header.ts';
@@ -12,7 +12,8 @@ import {
 } from '../../../runtime/servers/directory-entries.ts';
 import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../util/error.ts';
-import { hasOtherReaders, holdBackReaders } from '../foreign-locks.ts';
+import { isPermitted } from '../../../util/permissions.ts';
+import { hasOtherReaders, holdBackReaders, seesAllLocks } from '../foreign-locks.ts';
 import { closeMirror, openMirror } from './kept-descriptors.ts';
 import type { MirrorLock } from './lock.ts';
 import { expectSpace, readAt, syncData, writeAt } from './page-io.ts';
@@ -22,6 +23,7 @@ import { isMirrorHeader, retireHeader } from './stamp.ts';
 /** How long an update waits for running reads. It is shorter than the flush after a signal, and than usual busy timeouts. */
 const READER_WAIT_MS = 1500;
 const POLL_MS = 20;
+const MOUNTS = '/proc/self/mountinfo';
 
 /**
  * Runs `write` while no other program reads `mirror`, which has the header `torn` until `write` replaces it. A reader takes
@@ -99,6 +101,7 @@ async function moveIntoPlace(sidecar: Sidecar, lock: MirrorLock, temporary: stri
   } catch (error) {
     if (process.platform === 'win32' && codeOf(error) === 'EPERM') throw beingRead(file);
     // A file that is mounted by itself can only be overwritten.
+    if (!seesAllLocks() && hasSystemCode(error, 'EBUSY', 'EXDEV')) throw mountedByItself(file);
     if (await hasOtherReaders(file)) throw beingRead(file);
     sidecar.replaceFile(temporary, null);
   }
@@ -129,6 +132,35 @@ function openToRetire(file: string): number | null {
     if (hasSystemCode(error, 'ENOENT', 'EACCES')) return null;
     throw error;
   }
+}
+
+/** Throws for a file that could be updated neither between other programs' reads nor as a new file. */
+export function expectReplaceable(file: string): void {
+  if (!seesAllLocks() && isWritableMount(file)) throw mountedByItself(file);
+}
+
+/** False if it is unknown. */
+function isWritableMount(file: string): boolean {
+  const escaped = file.replace(
+    /[ \t\n\\]/g,
+    (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`,
+  );
+  try {
+    return isPermitted('read', MOUNTS) && readFileSync(MOUNTS, 'utf8').includes(` ${escaped} rw`);
+  } catch {
+    return false;
+  }
+}
+
+function mountedByItself(file: string): QuorliteError {
+  return new QuorliteError(
+    'STORAGE_FAILED',
+    `${file} is mounted by itself, and the locks of its readers cannot be seen from here, so an update could give them wrong results`,
+    {
+      outcome: 'not-applied',
+      hint: 'the file is unchanged; mount its directory instead, or install Perl (on Deno, permit running it)',
+    },
+  );
 }
 
 export function beingRead(file: string): QuorliteError {

@@ -24,6 +24,12 @@ const ENCRYPTED = `Encrypted.
 This file belongs to a Quorlite database. It has no data if this text is all that it contains.
 To make it an ordinary SQLite file, set QUORLITE_ENCRYPTION_KEY and run: npx quorlite file release FILE
 `;
+/** The file of a database without a mirror. No SQLite opens it, as it would an empty file. All of it is part of the format. */
+export const PLACEHOLDER = `Quorlite placeholder 1
+
+The data of this file is in a Quorlite cluster, and is not mirrored here.
+To make this file a mirror, stop the application, and run: npx quorlite file fetch FILE
+`;
 /** SQLite does not read a file with a read version above 2. A retired file is whole, but another one has replaced it. */
 const READ_VERSION = { usual: 1, torn: 3, retired: 4 } as const;
 const STAMP = { cluster: 72, database: 78, index: 82, place: 88, end: 92 } as const;
@@ -38,7 +44,7 @@ export interface Stamp extends Position {
 }
 
 export type Found =
-  /** `ordinary` is any other file with content, whether or not it is a database. */
+  /** `empty` includes the placeholder. `ordinary` is any other file with content, whether or not it is a database. */
   | { readonly kind: 'missing' | 'empty' | 'ordinary'; readonly stamp?: undefined }
   | {
       readonly kind: 'marker';
@@ -95,6 +101,7 @@ export function inspect(path: string, opensDatabases: boolean = true): Found {
     const { code } = error as NodeJS.ErrnoException;
     return { kind: code === 'ENOENT' || code === 'ENOTDIR' ? 'missing' : 'ordinary' };
   }
+  if (head.toString('latin1').startsWith(PLACEHOLDER)) return { kind: 'empty' };
   if (!isMirrorHeader(head)) return readMarker(head.toString('latin1')) ?? { kind: 'ordinary' };
   const isTorn = head[HEADER.readVersion] === READ_VERSION.torn;
   return { kind: 'mirror', stamp: readStamp(head.subarray(STAMP.cluster)), isTorn };

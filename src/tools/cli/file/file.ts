@@ -43,7 +43,7 @@ export const fileCommand: Definition = {
       summary: "Turn a mirror, a copy of one, or a directory's mirrors into ordinary SQLite files",
       argumentSyntax: 'PATH',
       flags: { offline: { type: 'boolean', help: 'Do not update the files from the cluster' } },
-      details: `Stop the application first. If the cluster responds, each file is updated, and is not released if that fails. Otherwise it has\nthe data of its last update. The database is not changed. An encrypted file needs its key, and becomes an unencrypted one.\n${ENVIRONMENT}`,
+      details: `Stop the application first. Each mirror is updated from the cluster, and is not released if that fails. With --offline, it has\nthe data of its last update. The database is not changed. An encrypted file needs its key, and becomes an unencrypted one.\n${ENVIRONMENT}`,
       examples: ['quorlite file release data/app.db', 'quorlite file release tenants'],
       run: release,
     },

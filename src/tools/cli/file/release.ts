@@ -1,4 +1,4 @@
-/** `quorlite file release`: updates mirrors if the cluster responds, and makes them ordinary files. */
+/** `quorlite file release`: updates mirrors from the cluster, and makes them ordinary files. */
 import { accessSync, constants } from 'node:fs';
 import { withoutHooks } from '../../../features/drop-in/file-calls/state.ts';
 import { endAbandonedEdit, hasEditCopies } from '../../../features/drop-in/mirror/edit-copies.ts';
@@ -11,29 +11,13 @@ import { filesWith, type ThreadFiles } from '../../../features/drop-in/thread/fi
 import { readConfig } from '../../../features/drop-in/thread/worker/environment.ts';
 import { hasCode } from '../../../features/drop-in/thread/worker/retry.ts';
 import { keysOf } from '../../../runtime/servers/credentials.ts';
-import {
-  amendError,
-  asQuorliteError,
-  badRequest,
-  type ErrorCode,
-  QuorliteError,
-} from '../../../util/error.ts';
+import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../../util/error.ts';
 import { requirePermission } from '../../../util/permissions.ts';
 import type { Invocation } from '../command.ts';
-import { reasonOf } from '../errors.ts';
 import { filesInCluster, filesOnDisk, runOnAll } from './directory.ts';
 
 const CLUSTER_WAIT_MS = 5000;
 const LOCK_WAIT_MS = 30_000;
-/** With any other error, the cluster may be there and have newer writes. */
-const UNREACHABLE: readonly ErrorCode[] = [
-  'NO_QUORUM',
-  'NOT_READY',
-  'NOT_LEADER',
-  'LEADER_CHANGED',
-  'SHUTTING_DOWN',
-  'TIMEOUT',
-];
 
 interface Released {
   readonly path: string;
@@ -45,17 +29,15 @@ interface Released {
 export class Release {
   readonly #invocation: Invocation;
   readonly #files: ThreadFiles;
-  /** Null once the cluster has responded, and otherwise why the files are released without it. */
-  #absence: string | null | undefined;
+  readonly #isOffline: boolean;
+  #reaching: Promise<unknown> | undefined;
 
   constructor(invocation: Invocation) {
     const { env, flags } = invocation;
     const timeout = env['QUORLITE_TIMEOUT_MS'] || `${CLUSTER_WAIT_MS}`;
     this.#invocation = invocation;
     this.#files = filesWith({ ...env, QUORLITE_TIMEOUT_MS: timeout }, true);
-    if (flags.on('offline')) this.#absence = '--offline is set';
-    else if (!this.#files.mayHaveDatabases)
-      this.#absence = 'there is no cluster or data directory here';
+    this.#isOffline = flags.on('offline');
   }
 
   async file(path: string): Promise<void> {
@@ -72,40 +54,39 @@ export class Release {
 
   async directory(directory: string): Promise<number> {
     const { output } = this.#invocation;
-    const absence = await this.#findCluster();
-    if (absence !== null)
-      output.note(`files that only the cluster has are not downloaded: ${absence}`, 'warn');
-    const remote = absence === null ? await filesInCluster(this.#files, directory) : [];
+    if (this.#isOffline)
+      output.note('files that only the cluster has are not downloaded: --offline is set', 'warn');
+    else await this.#expectCluster();
+    const remote = this.#isOffline ? [] : await filesInCluster(this.#files, directory);
     const paths = [...filesOnDisk(this.#files, directory, output), ...remote];
     const label = ({ released }: Released): string => (released ? 'released' : 'already ordinary');
     return runOnAll({ directory, paths, run: (path) => this.#release(path), label }, output);
   }
 
-  async #findCluster(): Promise<string | null> {
-    if (this.#absence !== undefined) return this.#absence;
-    try {
-      await runAsync(this.#files.request({ op: 'reach' }));
-      this.#absence = null;
-    } catch (error) {
-      if (!UNREACHABLE.includes(asQuorliteError(error).code)) throw notUpdated(error);
-      this.#absence = reasonOf(error);
-    }
-    return this.#absence;
+  /** Asks only once, so that the files of a directory do not each wait. */
+  async #expectCluster(): Promise<void> {
+    if (!this.#files.mayHaveDatabases) throw notFound('there is no cluster or data directory here');
+    await (this.#reaching ??= runAsync(this.#files.request({ op: 'reach' })).catch((error) => {
+      throw notUpdated(error);
+    }));
   }
 
-  /** Null if the file is now current, and otherwise why the cluster has nothing for it. */
-  async #catchUp(path: string): Promise<string | null> {
+  /** Null if the file is now current, and otherwise why it keeps its data. A mirror keeps it only if it is a backup, or with `--offline`. */
+  async #catchUp(path: string, isMirror: boolean): Promise<string | null> {
     if (new Sidecar(path).isCopy) return 'it was copied here, so it may be a backup';
-    const absence = await this.#findCluster();
-    if (absence !== null) return absence;
+    if (this.#isOffline) return '--offline is set';
+    await this.#expectCluster();
     try {
       const reading = this.#files.request({ op: 'read', path, holds: false, decrypts: true });
-      return (await runAsync(reading)) ? null : 'this cluster does not have its database';
+      if (await runAsync(reading)) return null;
     } catch (error) {
-      // The file disagrees with the database, and the operator has chosen the file.
-      if (hasCode(error, 'CONFIG_INVALID')) return error.message;
+      // An ordinary file disagrees with the database after an earlier release, and is not changed.
+      if (!isMirror && hasCode(error, 'CONFIG_INVALID')) return error.message;
       throw notUpdated(error);
     }
+    const problem = 'this cluster does not have its database';
+    if (isMirror) throw notFound(problem);
+    return problem;
   }
 
   /** Throws if that database is not mirrored. */
@@ -131,8 +112,8 @@ export class Release {
     // An ordinary file may be an image's template, which the database has replaced.
     const isUnstamped = found.stamp === undefined && this.#files.declared.declares(path);
     const isLive = isOwn || isUnstamped;
-    const problem = isLive ? await this.#catchUp(path) : null;
-    const hasDatabase = isUnstamped && this.#absence === null && (await this.#hasDatabase(path));
+    const problem = isLive ? await this.#catchUp(path, isOwn) : null;
+    const hasDatabase = isUnstamped && !this.#isOffline && (await this.#hasDatabase(path));
     const keys = isMarker && found.isEncrypted ? copyKeys(keysOf(readConfig(env))) : [];
     const index = await releaseMirror(path, LOCK_WAIT_MS, keys);
     if ((index !== null || hasDatabase) && problem !== null)
@@ -149,6 +130,11 @@ function expectDatabase(path: string): void {
   // A mirror that cannot be read looks ordinary.
   withoutHooks(() => accessSync(path, constants.R_OK));
   if (!isSqliteFile(path)) throw badRequest(`${path} is not a SQLite file`, 'nothing was changed');
+}
+
+function notFound(message: string): QuorliteError {
+  const hint = "use the application's working directory and QUORLITE_ variables";
+  return notUpdated(new QuorliteError('NOT_FOUND', message, { hint }));
 }
 
 function notUpdated(thrown: unknown): QuorliteError {

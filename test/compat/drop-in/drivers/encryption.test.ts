@@ -107,7 +107,7 @@ describe('a driver with a key', () => {
     });
 
     await expect(runOnce(cwd, env, `values('a.db')`)).rejects.toThrow('has no encryption key');
-    await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('cannot be decrypted');
+    await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('has no encryption key');
     copyFileSync(join(cwd, 'a.db'), join(cwd, 'copy'));
     await expect(fileCommand(cwd, env, 'release', 'copy')).rejects.toThrow('cannot be decrypted');
     expect(leaks(cwd)).toEqual([original]);
@@ -142,7 +142,7 @@ describe('a driver with a key', () => {
     expect(leaks(cwd)).toEqual([]);
 
     await node.shutdown();
-    await fileCommand(cwd, next, 'release', 'a.db');
+    await fileCommand(cwd, next, 'release', 'a.db', '--offline');
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([SECRET, 1]);
     const both = { ...next, QUORLITE_PREVIOUS_ENCRYPTION_KEYS: KEY.QUORLITE_ENCRYPTION_KEY };
     await fileCommand(cwd, both, 'release', 'linked');

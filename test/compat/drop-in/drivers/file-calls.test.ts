@@ -167,7 +167,7 @@ describeFiles('calls on database files', () => {
     });
   }
 
-  test('name the caches, topics and webhooks that a rename deletes', async () => {
+  test('refuse a rename that would delete caches, topics, webhooks or counters', async () => {
     const { node, env } = await startCluster();
     const app = startApplication(scratchDirectory(), env);
     await app.run(`for (const name of ['a', 'b', 'plain']) add(name + '.db', 1)`);
@@ -180,15 +180,20 @@ describeFiles('calls on database files', () => {
     await a!.settings.set({ changeMs: 60_000 });
     await a!.webhooks.set('hook', { url: `${node.url}/hook`, secret: 'a secret of enough length' });
     await b!.notify('orders', 1);
-    await app.run(`fs.renameSync('plain.db', 'other.db'); fs.renameSync('a.db', 'c.db');
-      fs.renameSync('b.db', 'c.db')`);
-    await app.end();
-    expect(app.stderr.match(/renaming .*/g)).toEqual([
-      expect.stringMatching(
-        /a\.db: the caches "sessions"; the volatile caches "pages"; the webhooks "hook"\./,
-      ),
-      expect.stringMatching(/b\.db: the topics "orders"\./),
-    ]);
+    await b!.counter('invoices').set(7);
+    const refusals = {
+      [`fs.renameSync('a.db', 'c.db')`]:
+        /a\.db: the caches "sessions"; the volatile caches "pages"; the webhooks "hook"/,
+      [`fs.renameSync('b.db', 'plain.db')`]: /b\.db: the topics "orders"; the counters "invoices"/,
+    };
+    for (const [call, message] of Object.entries(refusals))
+      expect(await app.failure(call), call).toMatchObject({
+        code: 'EPERM',
+        message: expect.stringMatching(message),
+      });
+    expect(await node.client.databases.list()).toHaveLength(databases.length);
+    expect(await a!.cache('sessions').get('key')).toBe(1);
+    await app.run(`fs.renameSync('plain.db', 'other.db'); fs.renameSync('other.db', 'a.db')`);
   });
 
   test('fail where they cannot have their effect', async () => {
@@ -338,7 +343,9 @@ describeFiles('calls on database files', () => {
       const release = fileCommand(cwd, { ...env, QUORLITE_TOKEN }, 'release', 'd/a.db');
       await expect(release).rejects.toThrow(/FORBIDDEN|UNAUTHENTICATED/);
     }
-    expect(await fileCommand(cwd, {}, 'release', 'd/a.db')).toMatchObject({ released: true });
+    expect(await fileCommand(cwd, {}, 'release', 'd/a.db', '--offline')).toMatchObject({
+      released: true,
+    });
   });
 
   test('do not turn a renamed symbolic link into a copy of its target', async () => {

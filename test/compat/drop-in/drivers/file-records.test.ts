@@ -254,7 +254,7 @@ describeFiles('the records of files', () => {
       const look = `return [['a.db', 'b.db', 'c.db'].map(${JOURNAL_MODE}), fs.statSync('a.db').mtimeMs]`;
       expect(await runOnce(two, env, look)).toEqual([['wal', 'wal', 'delete'], 1_000_000]);
       expect((await infoOf(node.client, 'a.db')).file).toMatchObject({ root: one });
-      await fileCommand(two, key, 'release', 'a.db');
+      await fileCommand(two, key, 'release', 'a.db', '--offline');
       const path = join(two, 'a.db');
       expect(statSync(path)).toMatchObject({ mode: 0o100660, mtimeMs: 1_000_000 });
       expect([...readFileSync(path).subarray(18, 20)]).toEqual([2, 2]);

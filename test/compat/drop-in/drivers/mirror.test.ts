@@ -43,6 +43,7 @@ const KEY = { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) };
 const CREATE = "CREATE TABLE t (value, padding); INSERT INTO t VALUES ('old', 0)";
 const WRITE = "INSERT INTO t VALUES ('foreign', 0)";
 const READ_ONLY = 'attempt to write a readonly database';
+const NOT_A_DATABASE = 'file is not a database';
 const CONTAINER = ['unshare', '-Urpf', '--mount-proc', '--kill-child'];
 const canUnshare = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'perl', '-e0']).status === 0;
 const BOTH_COMMANDS = /file fetch .*file import /;
@@ -85,7 +86,8 @@ describe('the mirror', () => {
     await expect(runOnce(cwd, {}, `values('a.db')`)).rejects.toMatchObject({
       message: expect.stringMatching(/this cluster does not have.*file import .*file release /),
     });
-    for (const file of ['a.db', 'copy']) await fileCommand(cwd, {}, 'release', file);
+    await fileCommand(cwd, {}, 'release', 'copy');
+    await fileCommand(cwd, {}, 'release', 'a.db', '--offline');
     expect(withSqlite(path, WRITE)).toEqual([4, 5, 'foreign']);
     expect(withSqlite(join(cwd, 'copy'), WRITE)).toEqual([1, 2, 3, 4, 'foreign']);
     expect(existsSync(`${path}-quorlite`)).toBe(false);
@@ -185,6 +187,22 @@ describe('the mirror', () => {
     await target.node.client.database('a.db').execute('INSERT INTO t (value) VALUES (2)');
     expect(await runOnce(cwd, target.env, `return values('a.db')`)).toEqual([1, 2]);
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
+  });
+
+  test('is released without an update only with --offline', async () => {
+    const [{ env, node }, other] = [await startCluster(), await startCluster()];
+    const cwd = scratchDirectory();
+    await runOnce(cwd, env, `add('a.db', 1)`);
+    await node.shutdown();
+    const stopped = { ...env, QUORLITE_TIMEOUT_MS: '500' };
+    for (const wrong of [stopped, other.env, {}])
+      await expect(fileOutput(cwd, wrong, 'release', 'a.db')).rejects.toThrow(
+        /was not released.*--offline/s,
+      );
+    await expect(fileOutput(cwd, stopped, 'release', '.')).rejects.toThrow('--offline');
+    expect(withSqlite(join(cwd, 'a.db'), WRITE)).toBe(READ_ONLY);
+    await fileCommand(cwd, stopped, 'release', 'a.db', '--offline');
+    expect(withSqlite(join(cwd, 'a.db'), WRITE)).toEqual([1, 'foreign']);
   });
 
   test('is updated before its release if the application was killed', async () => {
@@ -316,7 +334,7 @@ describe('the mirror', () => {
     expect(await runOnce(cwd, env, `return ['a.db', 'b.db'].map(values)`)).toEqual([[1], [1]]);
   });
 
-  test('leaves the file of a database alone until the operator opts in', async () => {
+  test('is a placeholder until the operator opts in', async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();
     const path = join(cwd, 'a.db');
@@ -325,7 +343,9 @@ describe('the mirror', () => {
     withSqlite(path, CREATE);
     const before = readFileSync(path);
     await runOnce(cwd, env, `add('a.db', 'new')`);
-    expect(readFileSync(path).equals(before)).toBe(true);
+    expect(withSqlite(path, WRITE)).toBe(NOT_A_DATABASE);
+    const { kept } = await fileCommand<FileStatus>(cwd, env, 'status', 'a.db');
+    expect(readFileSync(kept!).equals(before)).toBe(true);
 
     await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('Command failed');
     const app = startApplication(cwd, env);
@@ -344,8 +364,8 @@ describe('the mirror', () => {
       });
     await app.end();
 
-    // The database lacks another program's write.
-    withSqlite(path, WRITE);
+    // The database lacks the data of another program's file.
+    writeFileSync(path, before);
     const { message } = await startApplication(cwd, env).failure(`return values('a.db')`);
     expect(message).toMatch(
       /changed or replaced outside the application.*file fetch.*file import/s,
@@ -363,6 +383,8 @@ describe('the mirror', () => {
     await node.client.databases.create('a.db');
     await node.client.database('a.db').batch(CREATE);
     expect(await runOnce(cwd, env, `return withFile('a.db', valuesOf)`)).toEqual(['old']);
+    expect(withSqlite(join(cwd, 'a.db'))).toBe(NOT_A_DATABASE);
+    rmSync(join(cwd, 'a.db'));
     withSqlite(join(cwd, 'a.db'), "CREATE TABLE t (value); INSERT INTO t VALUES ('outside')");
     const { message } = await startApplication(cwd, env).failure(`return values('a.db')`);
     expect(message).toContain('file import');
@@ -398,6 +420,31 @@ describe('the mirror', () => {
     expect(received).toBeGreaterThan(8_000_000);
   });
 
+  test.runIf(canUnshare)('is not made beside a WAL whose user cannot be seen', async () => {
+    const cwd = scratchDirectory();
+    const other = startOriginal(cwd);
+    await other.run(`self.db = new DatabaseSync('a.db');
+      self.db.exec('PRAGMA journal_mode = WAL'); insert(self.db, 1)`);
+    const command = [...CONTAINER, 'env', 'PATH=/nonexistent', process.execPath];
+    const app = startApplication(cwd, {}, { ...NODE, command });
+    expect((await app.failure(`values('a.db')`)).message).toMatch(/a\.db-wal exists.*Perl/s);
+    await other.run('insert(self.db, 2); self.db.close()');
+    expect(await app.run(`return values('a.db')`)).toEqual([1, 2]);
+  });
+
+  test.runIf(canUnshare)(
+    'cannot be mounted by itself where its readers cannot be seen',
+    async () => {
+      const cwd = scratchDirectory();
+      withSqlite(join(cwd, 'a b.db'), CREATE);
+      const mount = 'mount --bind "a b.db" "a b.db" && PATH=/nonexistent exec "$@"';
+      const command = [...CONTAINER, 'sh', '-c', mount, 'sh', process.execPath];
+      const app = startApplication(cwd, {}, { ...NODE, command });
+      expect((await app.failure(`add('a b.db', 1)`)).message).toContain('mount its directory');
+      expect(withSqlite(join(cwd, 'a b.db'), WRITE)).toEqual(['old', 'foreign']);
+    },
+  );
+
   test.runIf(canUnshare).each(['with', 'without'])(
     'does not change under a reader outside its container, %s Perl',
     async (how) => {
@@ -420,7 +467,7 @@ describe('the mirror', () => {
       const rest = await reader.run('return [...self.rows].map(({ value }) => value)');
       expect(rest).toEqual(Array(19).fill(0));
 
-      expect((await reader.failure('valuesOf(self.db)')).message).toBe('file is not a database');
+      expect((await reader.failure('valuesOf(self.db)')).message).toBe(NOT_A_DATABASE);
       expect(withSqlite(join(cwd, 'a.db'))).toEqual(Array(20).fill(1));
     },
   );

@@ -1,7 +1,8 @@
 /** Keeps a file in place while another program has it open in WAL mode. That program would commit to the file that is moved aside. */
+import { existsSync } from 'node:fs';
 import { HEADER, WAL_VERSION } from '../../../../../wasm/file-header.ts';
 import { QuorliteError } from '../../../../util/error.ts';
-import { hasOtherReaders } from '../../foreign-locks.ts';
+import { hasOtherReaders, seesAllLocks } from '../../foreign-locks.ts';
 import { closeMirror, openMirror } from '../../mirror/kept-descriptors.ts';
 import { readAt } from '../../mirror/page-io.ts';
 
@@ -9,15 +10,26 @@ const SQLITE_BUSY = 5;
 
 /** Throws an error with `SQLITE_BUSY`. In WAL mode, even an idle connection holds a lock on the file. */
 export async function expectNoWalUser(path: string): Promise<void> {
-  if (!isInWalMode(path) || !(await hasOtherReaders(path))) return;
-  throw new QuorliteError(
+  if (!isInWalMode(path)) return;
+  if (await hasOtherReaders(path))
+    throw busy(`another program has ${path} open in WAL mode`, 'stop that program, and try again');
+  // The last connection removes this file when it closes.
+  if (!existsSync(`${path}-wal`) || seesAllLocks()) return;
+  throw busy(
+    `${path}-wal exists, so a program whose locks cannot be seen from here may have the file open in WAL mode`,
+    'install Perl (on Deno, permit running it), or stop all programs that use the file, and run PRAGMA wal_checkpoint on it with the sqlite3 shell',
+  );
+}
+
+function busy(finding: string, remedy: string): QuorliteError {
+  return new QuorliteError(
     'BAD_REQUEST',
-    `another program has ${path} open in WAL mode, and its later writes would not reach the cluster`,
+    `${finding}, and its later writes would not reach the cluster`,
     {
       sqliteCode: 'SQLITE_BUSY',
       sqliteErrno: SQLITE_BUSY,
       outcome: 'not-applied',
-      hint: 'the file is unchanged; stop that program, and try again',
+      hint: `the file is unchanged; ${remedy}`,
     },
   );
 }

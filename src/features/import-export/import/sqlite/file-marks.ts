@@ -9,7 +9,7 @@ import { MIRRORED_MARK } from '../../../../wire/databases.ts';
 const IMPORTED = '_file.imported.';
 const CHUNK_BYTES = 1024 * 1024;
 
-/** It is 1 if the database's file is a mirror. Otherwise the file is left alone. */
+/** It is 1 if the database's file is a mirror. Otherwise the file is a placeholder. */
 export function mirroredMark(database: Client): Counter {
   return database.counter(MIRRORED_MARK);
 }

@@ -177,7 +177,7 @@ async function displace(adoption: Adoption, state: string, label?: string | null
     };
     const action = decide(facts);
     if (isRefusal(action)) throw refusal(action, location);
-    if (facts.isOpenElsewhere) await expectNoWalUser(path);
+    if (hasData(found)) await expectNoWalUser(path);
     const keeps = action === 'set-aside';
     const place = (isInPlace: boolean): string | null => {
       if (stateOf(path) !== lockedState) throw changedOutside(path, file.name);

@@ -1,18 +1,17 @@
 /** Opens and reads the application's files, and shares their mirrors. */
-import { writeFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
 import {
   codeOf,
   hasSystemCode,
   isSystemCode,
 } from '../../../../../runtime/servers/directory-entries.ts';
-import { createDirectories, inheritOwner } from '../../../../../runtime/servers/file-owner.ts';
 import { type ErrorCode, QuorliteError } from '../../../../../util/error.ts';
 import { isSameOrigin } from '../../../../../wire/position.ts';
 import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
-import { createMarker, restoreTime } from '../../../mirror/placement.ts';
+import { createMarker, createPlaceholder, restoreTime } from '../../../mirror/placement.ts';
+import { expectReplaceable } from '../../../mirror/readers.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import { glance, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
@@ -35,7 +34,7 @@ import { conditionsOf, RecentOpens } from './recent-opens.ts';
 import { attributesOf, FileRecords } from './records.ts';
 import { UndoPoints } from './undo-points.ts';
 import { UnreplicatedFiles } from './unreplicated.ts';
-import { reportUntouched } from './untouched.ts';
+import { openUnmirrored } from './untouched.ts';
 
 const LOCAL_FAILURES: readonly ErrorCode[] = ['STORAGE_FAILED', 'LOCK_HELD', 'LOCK_LOST'];
 
@@ -203,8 +202,9 @@ export class ApplicationFiles {
 
   async #open(request: OpenRequest): Promise<Opened> {
     const { path, create, isReadOnly, isOwnFile } = request;
-    const { host, locator, provisioner } = await this.access();
+    const { locator, provisioner } = await this.access();
     let location = await locator.locate(path);
+    if (!location.isEncrypted) expectReplaceable(path);
     let imported: string | undefined;
     const access = isReadOnly ? 'read' : 'write';
     const action = openingAction(location, this.declared, { access });
@@ -221,8 +221,10 @@ export class ApplicationFiles {
     if (!(await locator.isMirrored(location, true))) {
       if (location.relation === 'orphan')
         throw refusal('refuse-orphan', { path, name: recordedName(location) });
-      const report = { host, wasImported: imported !== undefined, isReadOnly };
-      for (const text of reportUntouched(location, report)) this.noticeOnce(text);
+      const { isCommand, timeoutMs } = this.settings;
+      const opening = { wasImported: imported !== undefined, isReadOnly, timeoutMs };
+      // A command fails on such a file, and must leave it for the operator's choice.
+      if (!isCommand) await openUnmirrored(location, opening);
       await this.records.add(locator, location, false);
       return { name, mirror: null };
     }
@@ -366,7 +368,7 @@ export class ApplicationFiles {
     const location = await locator.locateRemote(path);
     if (location === null || this.#seen.get(path) === location.id) return;
     if (await locator.isMirrored(location)) createMarker(mirroredFileOf(location));
-    else placeEmptyFile(path);
+    else createPlaceholder(path);
   }
 
   /** Updates the mirror before the application reads it. */
@@ -416,10 +418,4 @@ export class ApplicationFiles {
 function isLocalFailure(error: unknown): boolean {
   if (!(error instanceof QuorliteError)) return isSystemCode(codeOf(error));
   return LOCAL_FAILURES.includes(error.code);
-}
-
-function placeEmptyFile(path: string): void {
-  createDirectories(dirname(path));
-  writeFileSync(path, '', { flag: 'a' });
-  inheritOwner(path);
 }

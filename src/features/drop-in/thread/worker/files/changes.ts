@@ -29,7 +29,7 @@ import { type ReplicaState, replicaStateOf } from './ancestry.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
 import { command } from './messages.ts';
-import { reportUnmoved } from './unmoved.ts';
+import { expectMovable } from './unmoved.ts';
 import { expectNoUnmirroredData } from './untouched.ts';
 
 export class FileChanges {
@@ -224,8 +224,8 @@ export class FileChanges {
       await this.#files.read(source.path, false);
     await this.#expectUnused([source, target]);
     await this.#withoutWriters([source], async () => {
+      await expectMovable(this.#access.locator, source, 'pages');
       await this.replaceByDatabase(target, source.name);
-      await reportUnmoved(this.#access.locator, source);
       await this.#delete(source);
     });
     // This removes an ordinary mirror, and keeps one that may have lost writes.
@@ -259,6 +259,9 @@ export class FileChanges {
     await this.#expectUnused(sources);
     const reports: (() => void)[] = [];
     await this.#withoutWriters(sources, async () => {
+      for (const { source, name } of moves)
+        if (name !== source.name)
+          await expectMovable(locator, source, name === null ? 'pages' : 'fork');
       const forks: string[] = [];
       try {
         for (const move of moves) {
@@ -299,7 +302,6 @@ export class FileChanges {
         }
         if (name === source.name) continue;
         if (name !== null) await this.#files.records.add(locator, await locator.locate(path));
-        await reportUnmoved(locator, source);
         await this.#delete(source);
         if (name !== null)
           await renamedMark(locator.database(name), source.id!).delete(locator.limits);

@@ -123,7 +123,7 @@ function removedOutside(path: string, name: string): QuorliteError {
 
 function databaseMissing(path: string, recorded: string): QuorliteError {
   const fallback = hasData(inspect(path))
-    ? `to create the database from the file, run: ${command('file', 'import', path)}; to use the file without Quorlite, run: ${command('file', 'release', path)}`
+    ? `to create the database from the file, run: ${command('file', 'import', path)}; to use the file without Quorlite, run: ${command('file', 'release', path, '--offline')}`
     : 'to begin with an empty database, remove the file';
   return new QuorliteError(
     'CONFIG_INVALID',

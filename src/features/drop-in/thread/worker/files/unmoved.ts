@@ -1,40 +1,57 @@
-/** Reports what a rename deletes: a fork or a copy of pages leaves caches, topics and webhooks behind. */
-import { notice } from '../log.ts';
+/** Refuses a rename that would delete data: a fork leaves caches, topics and webhooks behind, and a copy of pages counters too. */
+import { QuorliteError } from '../../../../../util/error.ts';
 import type { Location, Locator } from './locator.ts';
 
 /** The most names of one kind in a message. */
 const SHOWN = 10;
+/** The marks of the drivers and of imports. */
+const OWN_COUNTER = /^_(?:file\.|import@)/;
 
-/** Call it before the database of a renamed file is deleted. */
-export async function reportUnmoved(locator: Locator, { name, path }: Location): Promise<void> {
+/** Call it before the rename changes anything. */
+export async function expectMovable(
+  locator: Locator,
+  { name, path }: Location,
+  by: 'fork' | 'pages',
+): Promise<void> {
   const database = locator.database(name);
-  const options = { ...locator.limits, limit: SHOWN + 1 };
+  const limit = SHOWN + 1;
   // The keys of the cache null are the names of the caches.
   const caches = (volatile: boolean): Promise<string[]> =>
-    database.cache(null as never, { volatile }).keys(options);
-  const parts = await Promise.all([
-    describe('caches', caches(false)),
-    describe('volatile caches', caches(true)),
-    describe(
-      'topics',
-      database.topics(options).then((all) => all.map(({ topic }) => topic)),
-    ),
-    describe(
-      'webhooks',
-      database.webhooks.list(locator.limits).then((all) => all.map((one) => one.name)),
-    ),
-  ]);
-  const lost = parts.flat().join('; ');
-  if (lost !== '')
-    notice(
-      `renaming ${path} deletes what does not move with its database ${name}: ${lost}. Create them again, in a database whose file is not renamed`,
+    locator.read((options) =>
+      database.cache(null as never, { volatile }).keys({ ...options, limit }),
     );
+  const [durable, volatile, topics, webhooks, counters] = await Promise.all([
+    caches(false),
+    caches(true),
+    locator.read((options) => database.topics({ ...options, limit })),
+    locator.read(({ timeoutMs }) => database.webhooks.list({ timeoutMs })),
+    by === 'fork' ? [] : locator.read((options) => database.counters(options)),
+  ]);
+  const lost = [
+    ...describe('caches', durable),
+    ...describe('volatile caches', volatile),
+    ...describe(
+      'topics',
+      topics.map(({ topic }) => topic),
+    ),
+    ...describe(
+      'webhooks',
+      webhooks.map((one) => one.name),
+    ),
+    ...describe(
+      'counters',
+      counters.map((one) => one.name).filter((one) => !OWN_COUNTER.test(one)),
+    ),
+  ];
+  if (lost.length === 0) return;
+  throw new QuorliteError(
+    'NOT_SUPPORTED',
+    `${path} was not renamed, because that would delete what cannot move with its database ${name}: ${lost.join('; ')}`,
+    { hint: 'keep those in another database; to give them up, copy the file, and then delete it' },
+  );
 }
 
-/** A failed list must not fail the rename, which has already moved the data. */
-async function describe(kind: string, list: Promise<string[]>): Promise<string[]> {
-  const names = await list.catch(() => null);
-  if (names === null) return [`any ${kind} (they could not be listed)`];
+function describe(kind: string, names: readonly string[]): string[] {
   if (names.length === 0) return [];
   const shown = names.slice(0, SHOWN).map((name) => JSON.stringify(name));
   return [`the ${kind} ${shown.join(', ')}${names.length > SHOWN ? ' and more' : ''}`];
