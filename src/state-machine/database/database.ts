@@ -316,7 +316,8 @@ export class Database {
 
   #prepareOptimize(): void {
     // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
-    const mayBlock = this.store.pageCount > VACUUM_PAGES;
+    const isDeferred = this.#defersEarly && this.context.isLargeDatabase;
+    const mayBlock = this.store.pageCount > VACUUM_PAGES && !isDeferred;
     if (mayBlock && this.context.mayOffload) throw new ApplyThreadRequired();
     // It depends on the connection's history, so every replica clears that first.
     this.#transaction.forgetSchema();

@@ -76,6 +76,8 @@ test('the flag has no effect at an earlier feature level', () => {
 test('a schema change is deferred without running, only in a large database', () => {
   expect(apply(trio, execute(INDEX), execute('DROP INDEX t_x'), GROW)).toEqual(['ok', 'ok', 'ok']);
   for (const form of formsOf(INDEX).slice(1)) expect(apply(trio, form)).toEqual(['deferred']);
+  for (const sql of ['PRAGMA optimize', 'ANALYZE'])
+    expect(apply(trio, execute(sql))).toEqual(['deferred']);
   const [before, after] = [1, 2].map((x) => execute('INSERT INTO t VALUES (?)', [x]));
   expect(apply(trio, before!, execute(INDEX), after!)).toEqual(['ok', 'deferred', 'postponed']);
 

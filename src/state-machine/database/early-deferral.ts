@@ -12,7 +12,7 @@ import type { ClusterSettings } from '../settings/settings.ts';
 const STATEMENT_DIVISOR = 10;
 
 /**
- * Stops an attempt before a statement that changes the schema of a large database. Every attempt of the command would
+ * Stops an attempt before a statement that changes the schema or the statistics of a large database. Every attempt would
  * reach that statement, so unlike another limit it needs no canonical run.
  */
 export const LARGE_SCHEMA_CHANGE: SqlError = interruptedError('steps');

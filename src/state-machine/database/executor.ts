@@ -191,11 +191,14 @@ function runMaintenance(context: CommandContext, text: SqlText): StatementResult
 
 /**
  * VACUUM cannot run inside a transaction, and `PRAGMA optimize` depends on the connection's
- * history.
+ * history. All maintenance reads whole tables, so it counts as a schema change for early deferral.
  */
 export function refuseUnlessAlone(context: CommandContext, maintenance: string): void {
   const runsAnywhere = maintenance === 'analyze' || maintenance === 'reindex';
-  if (runsAnywhere || context.alone) return;
+  if (runsAnywhere || context.alone) {
+    if (context.defersSchemaChanges) throw LARGE_SCHEMA_CHANGE;
+    return;
+  }
   const name = maintenance === 'vacuum' ? 'VACUUM' : 'PRAGMA optimize';
   throw new QuorliteError('SQL_NOT_ALLOWED', `${name} runs as a command of its own`, {
     hint: 'send it with execute, and again if other commands were put into the same log entry',
@@ -413,6 +416,10 @@ export class CommandContext {
 
   // Running a statement.
 
+  get defersSchemaChanges(): boolean {
+    return this.defersEarly && this.isLargeDatabase;
+  }
+
   /**
    * Runs a bound statement to completion and returns its result. `text` caches facts about the
    * statement, and is null in a script. `boundBytes` is the size of the parameters, which end at `input.at`.
@@ -473,8 +480,7 @@ export class CommandContext {
     // Notify the steps, the foreign keys and the change capture.
     if (hasOwnCounters) writer.beginStatement();
     const written = tables ?? this.#writtenBy(statement, text);
-    if (this.defersEarly && this.isLargeDatabase && mayWrite && isSchemaChange(written))
-      throw LARGE_SCHEMA_CHANGE;
+    if (this.defersSchemaChanges && mayWrite && isSchemaChange(written)) throw LARGE_SCHEMA_CHANGE;
     if (mayWrite) this.hooks?.before(statement, text, written, effect);
     if (mayWrite && level >= Since.safeRebuilds) this.foreignKeys?.noteWrite(statement, written);
     const changesBefore = writer.totalChanges();
