@@ -128,7 +128,6 @@ export class Database {
   // The entry that is being applied.
 
   #admission: AdmittedEntry | null = null;
-  #defersEarly = false;
   #pass: Pass = 'first';
   #progress: Progress = 'running';
   #schemaChange: SchemaChange = 'none';
@@ -256,7 +255,7 @@ export class Database {
     context.mayDefer = context.level >= Since.longWrites && hasLimits && long === null;
     context.isLargeDatabase = this.store.pageCount > LARGE_PAGES;
     const isMarked = (flagsOfRecord(admission.input.bytes) & ENTRY_DEFERS_EARLY) !== 0;
-    this.#defersEarly = isMarked && context.mayDefer && context.level >= Since.earlyDeferral;
+    context.entryDefersEarly = isMarked && context.mayDefer && context.level >= Since.earlyDeferral;
   }
 
   /** Returns whether the schema or the statistics changed. */
@@ -290,7 +289,7 @@ export class Database {
   /** Whether an attempt on the live instance would probably be wasted. With a thread, that attempt is short anyway. */
   #needsFreshRun({ sql }: SqlText): boolean {
     const { mayOffload, isLargeDatabase } = this.context;
-    if (mayOffload || !isLargeDatabase || this.#defersEarly) return false;
+    if (mayOffload || !isLargeDatabase || this.context.entryDefersEarly) return false;
     return this.#mayRestartFresh && isCreateIndex(sql);
   }
 
@@ -316,7 +315,7 @@ export class Database {
 
   #prepareOptimize(): void {
     // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
-    const isDeferred = this.#defersEarly && this.context.isLargeDatabase;
+    const isDeferred = this.context.entryDefersEarly && this.context.isLargeDatabase;
     const mayBlock = this.store.pageCount > VACUUM_PAGES && !isDeferred;
     if (mayBlock && this.context.mayOffload) throw new ApplyThreadRequired();
     // It depends on the connection's history, so every replica clears that first.
@@ -486,7 +485,7 @@ export class Database {
     context.isRedo = false;
     const { input, starts } = this.#admission!;
     context.defersEarly =
-      this.#defersEarly && mayDeferEarly(this.#features, input.bytes, starts[ordinal]!);
+      context.entryDefersEarly && mayDeferEarly(this.#features, input.bytes, starts[ordinal]!);
     const budget = this.#budgets.ofCommand(this.#admission!, ordinal, canonical, this.watch);
     writer.beginCommand(budget);
   }

@@ -266,6 +266,8 @@ export class CommandContext {
   mayOffload = false;
   /** Whether a command may be deferred, to run again as a long write. */
   mayDefer = false;
+  /** Whether the entry has `ENTRY_DEFERS_EARLY`, and that flag is in force. */
+  entryDefersEarly = false;
   /** Whether a schema change may have to read many pages. */
   isLargeDatabase = false;
   /** Set in a trial. It is called before each statement of a migration. */
@@ -297,7 +299,7 @@ export class CommandContext {
   skip: ReadonlyMap<number, QuorliteError> | null = null;
   /** Whether this is the attempt whose limits decide the result. */
   canonical = false;
-  /** Whether the rules of `early-deferral.ts` apply. */
+  /** Whether the rules of `early-deferral.ts` apply to its statements. */
   defersEarly = false;
   /** Whether this is a redo of a command that succeeded. Its guard is not checked again. */
   isRedo = false;

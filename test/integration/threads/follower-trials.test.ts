@@ -117,6 +117,19 @@ test('every node builds an index once, before it is committed, and reads never w
   await expectEqualReplicas();
 });
 
+test('reads do not wait for the final transaction of an import', async () => {
+  for (const member of members) member.hold();
+  const script = 'CREATE TABLE imported (x); INSERT INTO t (v) VALUES (-1);';
+  const imported = leader.node.client.import(new TextEncoder().encode(script), { format: 'sql' });
+  await expect.poll(tasks).toEqual([1, 1, 1]);
+  const count = ({ node }: Member) => node.client.queryValue('SELECT count(*) FROM t WHERE v = -1');
+  for (const member of members) expect(await count(member)).toBe(0);
+  for (const member of members) member.release();
+  await imported;
+  expect(await count(followers[0]!)).toBe(1);
+  await expectEqualReplicas();
+});
+
 test('a follower adopts the trials of consecutive writes, however late it runs them', async () => {
   const [late] = followers;
   late!.hold();

@@ -3,6 +3,7 @@
  */
 import { ALL_COUNTERS } from '../../../../wasm/sqlite/counters.ts';
 import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
+import { LARGE_SCHEMA_CHANGE } from '../../../state-machine/database/early-deferral.ts';
 import { damagedTable, isCrash, isLimit } from '../../../state-machine/database/errors.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
 import { slicedSavepoint } from '../../../state-machine/database/savepoint.ts';
@@ -26,6 +27,9 @@ export function* runImport(context: CommandContext): Sliced<OperationResult> {
   // A script has a connection of its own, whose counters start at 0.
   context.writer.knownCounters = ALL_COUNTERS;
   const request = requestOf(context);
+  // It changes the schema, and may run a whole script and check all foreign keys.
+  const isLong = request.type === 'publish' && context.isLargeDatabase;
+  if (isLong && context.entryDefersEarly) throw LARGE_SCHEMA_CHANGE;
   try {
     const rows = yield* slicedSavepoint(context, 'import', () => run(context, request));
     const result = { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
