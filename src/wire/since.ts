@@ -215,3 +215,5 @@ export const followerTrials = 8;
 export const keyOrder = 8;
 /** A token that is restricted to tables may use `PRAGMA page_count`. */
 export const visiblePageCount = 8;
+/** A rewrite of rows that have stored generated columns counts as a write of their table, and resets it in the change feed. */
+export const recomputedColumns = 8;

@@ -34,3 +34,14 @@ test('an error has the position of its statement, and a violation resets changes
   );
   expect(await run('SELECT last_insert_rowid(), changes()')).toMatchObject([{ rows: [[40, 0]] }]);
 });
+
+test('total_changes() is refused once an earlier command has changed rows', async () => {
+  const run = connect();
+  const [insert, total] = ['INSERT INTO t VALUES (1)', 'SELECT "total_changes" ( )'];
+  await run('CREATE TABLE t (total_changes)');
+  expect(await run(insert, total)).toMatchObject([{}, { rows: [[1]] }]);
+  await expect(run(insert, total)).rejects.toMatchObject({ code: 'SQL_NOT_ALLOWED', statement: 1 });
+  await run('CREATE VIEW v AS SELECT total_changes()');
+  const mention = "SELECT count(total_changes), 'total_changes()' FROM t";
+  expect(await run(mention)).toMatchObject([{ rows: [[1, 'total_changes()']] }]);
+});

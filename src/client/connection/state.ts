@@ -3,11 +3,13 @@
  * nothing between commands, so each command that needs this state starts with PRAGMAs that restore it.
  */
 
-import { firstTokens } from '../../sql/tokenizer.ts';
+import { statementsOf } from '../../sql/statements.ts';
+import { firstTokens, Tokens } from '../../sql/tokenizer.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 
-/** Matches every call of the two functions. A false match only costs a PRAGMA. */
-const CALLS_COUNTER = /\b(?:last_insert_rowid|changes)["'`\]]?\s*(?:\(\s*(?:\)|\/\*|--)|\/\*|--)/i;
+/** Matches every call of the three functions. A false match only costs a PRAGMA. */
+const CALLS_COUNTER =
+  /\b(?:last_insert_rowid|(?:total_)?changes)["'`\]]?\s*(?:\(\s*(?:\)|\/\*|--)|\/\*|--)/i;
 const WRITES_ROWS = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
 const SET_COUNTERS = 'PRAGMA quorlite_counters';
 
@@ -31,7 +33,7 @@ export function plain(sql: string): Plain {
   return { sql, params: [] };
 }
 
-/** Whether `sql` may call `last_insert_rowid()` or `changes()`. */
+/** Whether `sql` may call `last_insert_rowid()`, `changes()` or `total_changes()`. */
 export function callsCounter(sql: string): boolean {
   return CALLS_COUNTER.test(sql);
 }
@@ -48,11 +50,13 @@ export class ConnectionState {
   changes = 0;
   /** Whether the connection has written. Until then the cluster refuses both functions, instead of returning 0. */
   hasCounters = false;
+  /** Whether the connection has changed rows, which `total_changes()` would omit in a later command. */
+  hasChangedRows = false;
   /**
    * The PRAGMAs that the open interactive transaction has not received yet. Null outside a
    * transaction.
    */
-  #pending: { keys: boolean; counters: boolean } | null = null;
+  #pending: { keys: boolean; counters: boolean; hadChangedRows: boolean } | null = null;
 
   /** Whether `sql`, sent outside a transaction, must go through `run` to see the right counters. */
   readsCounters(sql: string): boolean {
@@ -91,6 +95,7 @@ export class ConnectionState {
     statements: readonly S[],
     send: (all: readonly (S | Plain)[], pragmas: readonly string[]) => Promise<readonly R[]>,
   ): Promise<R[]> {
+    if (this.hasChangedRows) for (const [i, { sql }] of statements.entries()) refuseTotal(sql, i);
     const keys = this.#keyPragmas;
     this.defersKeys = false;
     const readsCounters = statements.some(({ sql }) => this.readsCounters(sql));
@@ -111,7 +116,7 @@ export class ConnectionState {
   }
 
   enterTransaction(): void {
-    this.#pending = { keys: true, counters: this.hasCounters };
+    this.#pending = { keys: true, counters: this.hasCounters, hadChangedRows: this.hasChangedRows };
   }
 
   leaveTransaction(): void {
@@ -126,6 +131,7 @@ export class ConnectionState {
     execute: (pragma: string) => Promise<unknown>,
   ): Promise<void> {
     const pending = this.#pending;
+    if (pending?.hadChangedRows) refuseTotal(sql);
     if (pending?.keys && needsKeys) {
       for (const pragma of this.#keyPragmas) await execute(pragma);
       pending.keys = false;
@@ -138,6 +144,7 @@ export class ConnectionState {
 
   #note(sql: string, { lastInsertRowid, rowsAffected, columns = [] }: Counted): void {
     if (Number(lastInsertRowid) !== 0) this.lastInsertRowid = lastInsertRowid;
+    this.hasChangedRows ||= rowsAffected > 0;
     const mayChangeState = this.changes > 0 || !this.hasCounters;
     if (rowsAffected > 0 || (mayChangeState && writesRows(sql, columns.length > 0))) {
       this.changes = rowsAffected;
@@ -152,6 +159,23 @@ export class ConnectionState {
       this.hasCounters = true;
     }
     throw error;
+  }
+}
+
+/** Throws `SQL_NOT_ALLOWED` if `script` calls `total_changes()`. A view or trigger that it defines does not run yet. */
+function refuseTotal(script: string, statement?: number): void {
+  if (!/total_changes/i.test(script)) return;
+  for (const { sql } of statementsOf(script)) {
+    const tokens = new Tokens(sql);
+    if (tokens.take('CREATE') && !tokens.take('TABLE')) continue;
+    while (tokens.token !== '') {
+      if (tokens.name().toLowerCase() !== 'total_changes' || !tokens.take('(', ')')) continue;
+      throw new QuorliteError(
+        'SQL_NOT_ALLOWED',
+        'total_changes() cannot count the rows of earlier calls on this connection',
+        { hint: "the statement did not run; add up the writes' row counts instead", statement },
+      );
+    }
   }
 }
 

@@ -11,7 +11,7 @@ import type { DecodedStatement } from '../../wire/operation.ts';
 import type { LoggedStatement, LogMatch, LogSearch, TableChange } from '../backup-contract.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
 import { SqlSearch } from './sql-search.ts';
-import { MAX_PARAMS, MAX_VALUE, tableChangeOf } from './table-change.ts';
+import { EarlierWrites, MAX_PARAMS, MAX_VALUE, tableChangeOf } from './table-change.ts';
 
 const DEFAULT_LIMIT = 20;
 const MAX_LIMIT = 1000;
@@ -61,15 +61,23 @@ export class LogFilter {
     if (wallMs === null || wallMs < this.sinceMs || wallMs > this.untilMs) return null;
     if (index < this.minIndex || index > this.maxIndex) return null;
     const statements: LoggedStatement[] = [];
+    const earlier = new EarlierWrites();
     let statementCount = 0;
     for (const command of commands) {
       for (const { sql, params, many } of statementsOf(command)) {
         statementCount++;
         const at = statements.length < SHOWN_STATEMENTS ? this.#search.find(sql) : -1;
-        if (at < 0) continue;
+        if (at < 0) {
+          earlier.add(sql);
+          continue;
+        }
         const bound = this.#values ? (many?.[0] ?? params) : undefined;
         const { long, failed } = command;
-        const changes = this.#changesIn(sql, (many?.length ?? 1) === 1 ? bound : undefined);
+        const changes = this.#changesIn(
+          sql,
+          (many?.length ?? 1) === 1 ? bound : undefined,
+          earlier,
+        );
         statements.push({
           sql: excerpt(sql, at),
           ...(bound && { values: formatParams(bound) }),
@@ -83,14 +91,18 @@ export class LogFilter {
     return { index, wallMs, statements, statementCount, ...(database && { database }) };
   }
 
-  /** A script can have several statements that match. */
-  #changesIn(script: string, params: Statement['params']): TableChange[] {
+  /** A script can have several statements that match. Adds all of them to `earlier`. */
+  #changesIn(script: string, params: Statement['params'], earlier: EarlierWrites): TableChange[] {
     const changes: TableChange[] = [];
     for (const { sql } of splitScript(script)) {
-      const change = tableChangeOf(sql, params);
-      if (change === null || this.#search.find(sql) < 0) continue;
-      const shown = script.length === SAMPLE_CHARS ? { ...change, where: undefined } : change;
-      if (changes.push(shown) === SHOWN_STATEMENTS) break;
+      const change = changes.length < SHOWN_STATEMENTS ? tableChangeOf(sql, params) : null;
+      if (change !== null && this.#search.find(sql) >= 0) {
+        const { table, where } = change;
+        const isExact =
+          where !== undefined && script.length !== SAMPLE_CHARS && !earlier.affect(table, where);
+        changes.push(isExact ? change : { action: change.action, table });
+      }
+      earlier.add(sql);
     }
     return changes;
   }

@@ -40,3 +40,27 @@ test('SQL that a drop-in driver may have cut gives no condition', () => {
   const match = new LogFilter({}).match({ index: 1, wallMs: 1, commands } as never);
   expect(match!.statements[0]!.changes).toEqual([{ action: 'delete', table: 't' }]);
 });
+
+test.each([
+  ['UPDATE main."T" SET a = 1', 'a = 1', false],
+  ['WITH n AS (SELECT 1) INSERT INTO t SELECT * FROM n', 'a = 1', false],
+  ['ALTER TABLE u RENAME TO t', 'a = 1', false],
+  ['INSERT INTO u VALUES (1)', 'a IN (SELECT a FROM view_of_u)', false],
+  ['INSERT INTO u VALUES (1)', 'a IN u', false],
+  ['INSERT INTO u SELECT * FROM t', 'a IN (1, 2)', true],
+  ['SELECT * FROM t', 'a IN (SELECT a FROM u)', true],
+])('after %s in the same entry, the condition %s is kept: %s', (first, where, isKept) => {
+  for (const verb of ['DELETE FROM t', 'UPDATE t SET b = 2']) {
+    const texts = [first, `${verb} WHERE ${where}`, 'INSERT INTO t VALUES (1)'];
+    for (const operations of [
+      texts.map((sql) => ({ op: 'execute', sql })),
+      [{ op: 'txn', statements: texts.map((sql) => ({ sql })) }],
+      [{ op: 'batch', sql: texts.join(';') }],
+    ]) {
+      const commands = operations.map((operation) => ({ from: 'node', operation }));
+      const filter = new LogFilter({ contains: verb });
+      const { changes } = filter.match({ index: 1, wallMs: 1, commands } as never)!.statements[0]!;
+      expect(changes!.map((change) => change.where)).toEqual([isKept ? where : undefined]);
+    }
+  }
+});

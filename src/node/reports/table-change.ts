@@ -1,7 +1,10 @@
 /** Derives from a logged DELETE, UPDATE or DROP TABLE what a table restore needs to undo it. */
 
 import { bytesToHex } from '@noble/hashes/utils.js';
-import { quotedText } from '../../sql/names.ts';
+import { foldCase, quotedText } from '../../sql/names.ts';
+import { tableChangeAt } from '../../sql/rebuilds.ts';
+import { rowWriteOf } from '../../sql/row-writes.ts';
+import { statementsOf } from '../../sql/statements.ts';
 import { kindAt, Tokens, tokensOf } from '../../sql/tokenizer.ts';
 import type { DecodedStatement } from '../../wire/operation.ts';
 import type { TableChange } from '../backup-contract.ts';
@@ -33,6 +36,40 @@ export function tableChangeOf(sql: string, params: Params): TableChange | null {
   const where = hasCondition ? conditionOf(sql, tokens.at, params) : null;
   const isExact = where !== null && where.length <= MAX_SQL_LENGTH && !VOLATILE.test(where);
   return { action, table, ...(isExact && { where }) };
+}
+
+/** The statements of an entry so far. A restore evaluates a condition on the state before all of them. */
+export class EarlierWrites {
+  /** Parsed only on demand, because most entries do not match a search. */
+  readonly #scripts: string[] = [];
+  readonly #tables = new Set<string>();
+
+  add(script: string): void {
+    this.#scripts.push(script);
+  }
+
+  /** Whether they name a table as their target that `where`, a condition on `table`, may read. */
+  affect(table: string, where: string): boolean {
+    for (const script of this.#scripts.splice(0)) {
+      for (const { sql } of statementsOf(script)) {
+        const change = tableChangeAt(sql);
+        const written = change?.table ?? rowWriteOf(sql).table;
+        if (written !== '') this.#tables.add(written);
+        if (change?.verb === 'rename') this.#tables.add(change.to);
+      }
+    }
+    return this.#tables.has(foldCase(table)) || (this.#tables.size > 0 && hasSubquery(where));
+  }
+}
+
+/** A subquery may read any table, because the log does not show which names are views. */
+function hasSubquery(condition: string): boolean {
+  let previous = '';
+  for (const { word } of tokensOf(condition)) {
+    if (word === 'SELECT' || (previous === 'IN' && word !== '(')) return true;
+    previous = word;
+  }
+  return false;
 }
 
 /** The WHERE clause with the values of its parameters. Null if it alone does not select the rows. */

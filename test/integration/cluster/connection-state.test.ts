@@ -241,6 +241,18 @@ describe.each(SESSIONS)('%s', (_, run) => {
 describe('Hrana', () => {
   const firstValue = ({ response }: Json): string => response.result.rows[0][0].value;
 
+  test.each([httpStream, socketStream])('%o refuses a partial total_changes()', async (open) => {
+    const stream = await open();
+    const [insert, total] = ['INSERT INTO log VALUES (1, 1)', 'SELECT total_changes()'];
+    await inOrder(stream, ['BEGIN', insert]);
+    expect(firstValue(await stream(total))).toBe('1');
+    await inOrder(stream, ['COMMIT', 'BEGIN', insert]);
+    expect(await stream(total)).toMatchObject({
+      error: { message: expect.stringContaining('earlier calls') },
+    });
+    await inOrder(stream, ['ROLLBACK']);
+  });
+
   test.each([httpStream, socketStream])('%o reads its state back', async (open) => {
     const stream = await open();
     await inOrder(stream, ['INSERT INTO p (id) VALUES (40)']);

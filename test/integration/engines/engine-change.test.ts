@@ -420,12 +420,18 @@ test('a stored generated column is computed again if an index has it', async () 
       INSERT INTO bills (due) VALUES ('2023-02-31'); INSERT INTO plain (due) VALUES ('2023-02-31')`),
   );
   const before = await cluster.do(db.queryValue('SELECT day FROM plain'));
+  await cluster.do(db.settings.set({ changeMs: 600_000 }));
+  const { index: after } = await cluster.do(db.execute('CREATE TABLE other (a)'));
   await cluster.switchOver();
   await cluster.do(db.execute('UPDATE bills SET note = 1'));
   const count = "SELECT count(*) FROM bills INDEXED BY by_day WHERE day = '2023-03-03'";
   expect(await cluster.do(db.queryValue(count))).toBe(1);
   expect(await cluster.do(db.queryValue('PRAGMA integrity_check'))).toBe('ok');
   expect(await cluster.do(db.queryValue('SELECT day FROM plain'))).toBe(before);
+  const feed = db.changes({ after });
+  const { value } = await cluster.do(feed.next());
+  expect(value).toMatchObject({ changes: [{ op: 'reset', table: 'bills' }] });
+  await cluster.do(feed.return!());
 });
 
 test('a failed rebuild changes no row, is reported, and is retried rarely', async () => {

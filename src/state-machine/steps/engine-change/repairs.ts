@@ -5,6 +5,7 @@ import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../../sql/names.ts';
 import type { CleaningResult, CleaningStep } from '../../../wire/cleaning.ts';
 import { MARKS_TABLE, WRONG_ENTRIES } from '../../../wire/index-marks.ts';
+import * as Since from '../../../wire/since.ts';
 import type { CommandContext } from '../../database/executor.ts';
 
 /** `reindex` rebuilds the index that `table` names. `rewrite` runs `rewriteRows`. */
@@ -19,9 +20,17 @@ export function repair(context: CommandContext, step: CleaningStep): CleaningRes
   const run = (): unknown => (isReindex ? sql.run(text) : rewriteRows(writer, step));
   if (!markedIndexes.exist) run();
   else markedIndexes.runInternal({ sql: text, from: 0 }, [step.table.toLowerCase()], run);
+  const mayChangeValues =
+    !isReindex && context.level >= Since.recomputedColumns && hasStoredColumns(sql, step.table);
+  if (mayChangeValues) capture?.reset(step.table);
+  const tables = mayChangeValues ? [step.table.toLowerCase()] : [];
   // Cached results and live queries may lack rows, and a driver must verify its own indexes again.
-  context.recordWrites(isReindex ? ['sqlite_schema'] : []);
+  context.recordWrites(isReindex ? ['sqlite_schema'] : tables);
   return {};
+}
+
+function hasStoredColumns(sql: Trusted, table: string): boolean {
+  return sql.run(`PRAGMA main.table_xinfo(${quotedName(table)})`).some((row) => row[6] === 3);
 }
 
 /** Makes the indexes in `after` the only ones that are marked as wrong. A driver's mark shows that it has rebuilt its index since. */

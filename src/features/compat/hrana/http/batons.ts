@@ -69,6 +69,7 @@ export class Batons {
     const stream = new Stream(version);
     const [counters, rowid = '0', changes = '0'] = COUNTERS.exec(baton?.slice(-64) ?? '') ?? [];
     stream.state.hasCounters = counters !== undefined;
+    stream.state.hasChangedRows = counters !== undefined;
     stream.state.lastInsertRowid = BigInt(rowid);
     stream.state.changes = Number(changes);
     return { stream, stored: new StoredSql(), cursor: null };
