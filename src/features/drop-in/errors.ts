@@ -76,6 +76,14 @@ export function lockLost(isKept: boolean): QuorliteError {
   });
 }
 
+export function cannotKeepLock(): QuorliteError {
+  const message = 'locking_mode = EXCLUSIVE needs an exclusive lock, which this token cannot take';
+  return new QuorliteError('FORBIDDEN', message, {
+    outcome: 'not-applied',
+    hint: 'use a token with the right write for all tables, or set PRAGMA locking_mode = NORMAL',
+  });
+}
+
 /** For the loss of an exclusive lock that the driver has taken by itself, to repeat a long transaction. */
 export function lockExpired({ message, outcome }: QuorliteError): QuorliteError {
   return new QuorliteError('CONFLICT', message.replace('exclusive', 'write'), {

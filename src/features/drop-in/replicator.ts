@@ -14,6 +14,7 @@ import type { ConnectedFile } from './connected-file.ts';
 import type { LocalDatabase } from './engine/database.ts';
 import { hasUpdateHook } from './engine/update-hook.ts';
 import {
+  cannotKeepLock,
   databaseLocked,
   isClusterError,
   lockExpired,
@@ -436,9 +437,13 @@ export class Replicator implements TransactionOwner {
     else yield* this.#refresh(file);
   }
 
-  #lock(file: ConnectedFile, isExclusive: boolean): ReturnType<ConnectedFile['takeLock']> {
+  /** The leader grants some tokens only the ordinary lock. That serializes a transaction, but cannot be kept after it. */
+  *#lock(file: ConnectedFile, isExclusive: boolean): ReturnType<ConnectedFile['takeLock']> {
     const waitMs = this.#busyTimeoutMs;
-    return file.takeLock({ waitMs, isExclusive: isExclusive || file.pragmas.keepsLock });
+    const { keepsLock } = file.pragmas;
+    const lock = yield* file.takeLock({ waitMs, isExclusive: isExclusive || keepsLock });
+    if (keepsLock && !lock.isExclusive) throw cannotKeepLock();
+    return lock;
   }
 
   *#refresh(file: ConnectedFile): Task<void> {

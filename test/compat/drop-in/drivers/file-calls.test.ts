@@ -317,6 +317,29 @@ describeFiles('calls on database files', () => {
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
   });
 
+  test('cannot be locked with locking_mode by a token that gets only the write lock', async () => {
+    const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
+    const { env, node } = await startCluster(secret);
+    await node.client.databases.create('a.db');
+    const database = node.client.database('a.db');
+    await database.execute('CREATE TABLE t (value)');
+    const { token } = await node.client.tokens.create('app', {
+      rights: ['observe', 'edit'],
+      databases: ['a.db'],
+    });
+    const app = startApplication(scratchDirectory(), { ...env, QUORLITE_TOKEN: token });
+    const exec = (sql: string): string => `self.db.exec('${sql}')`;
+    await app.run(`self.db = new DatabaseSync('a.db'); ${exec('PRAGMA locking_mode = EXCLUSIVE')}`);
+    for (const sql of ['INSERT INTO t VALUES (0)', 'BEGIN EXCLUSIVE']) {
+      expect((await app.failure(exec(sql))).message).toContain('needs an exclusive lock');
+      await database.execute('INSERT INTO t VALUES (1)');
+    }
+    await app.run(exec('PRAGMA locking_mode = NORMAL; BEGIN EXCLUSIVE; INSERT INTO t VALUES (2)'));
+    const write = database.execute('DELETE FROM t WHERE value = 9', [], { timeoutMs: 200 });
+    await expect(write).rejects.toMatchObject({ code: 'TIMEOUT' });
+    expect(await app.run(`${exec('COMMIT')}; return valuesOf(self.db)`)).toEqual([1, 1, 2]);
+  });
+
   test('fail on the mirror of a database that the token cannot see', async () => {
     const cwd = scratchDirectory();
     const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
@@ -400,6 +423,26 @@ describeFiles('calls on database files', () => {
     expect(readdirSync(join(cwd, 'tenants'))).toEqual(['.gitkeep']);
   });
 
+  test('get no new database if they are named like a module', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const app = startApplication(cwd, env);
+    await app.run(`fs.mkdirSync('chart.js'); fs.mkdirSync('d'); add('d/a.db', 1)`);
+    withSqlite(join(cwd, 'chart.js/own.db'), 'CREATE TABLE t (value)');
+    const before = await node.client.databases.list();
+    const refusal = 'is named like a module';
+    for (const call of [
+      `add('chart.js/a.db', 1)`,
+      `add('chart.js/own.db', 1)`,
+      `fs.renameSync('d/a.db', 'chart.js/a.db')`,
+      `fs.renameSync('d', 'd.js')`,
+    ])
+      expect((await app.failure(call)).message, call).toContain(refusal);
+    await expect(fileCommand(cwd, env, 'import', 'chart.js/own.db')).rejects.toThrow(refusal);
+    expect(await node.client.databases.list()).toHaveLength(before.length);
+    expect(await app.run(`return values('d/a.db')`)).toEqual([1]);
+  });
+
   test('do not miss the first database that another instance has just put there', async () => {
     const { env, node } = await startCluster();
     const one = startApplication(scratchDirectory(), { ...env, QUORLITE_TIMEOUT_MS: '3000' });
@@ -418,6 +461,7 @@ describeFiles('calls on database files', () => {
       await node.client.database(name).execute('CREATE TABLE t (value)');
     }
     expect(await one.run(look)).toEqual([['b.db'], true, true]);
+    await node.client.databases.create('three.js@a.db');
     await two.run(`fs.mkdirSync('three.js'); add('three.js/a.db', 1)`);
     await eventually(() => two.stderr.includes('three.js has a database, but is named like'));
 

@@ -75,6 +75,16 @@ describe.skipIf(process.platform !== 'linux')('inode', { timeout: 60_000 }, () =
     expect(run(cwd, [], COUNT)).toBe('1');
   });
 
+  test('it is not imported while its own process has it open in WAL mode', () => {
+    const driver = JSON.stringify(join(ROOT, 'dist/node/better-sqlite3.js'));
+    const code = `db.exec('PRAGMA journal_mode = WAL; ${FILL}');
+      const open = () => new (require(${driver}))('app.db');
+      try { open(); } catch (error) { console.log(error.code, error.message); }
+      db.exec('INSERT INTO t VALUES (1)'); db.close();
+      { const db = open(); ${COUNT} }`;
+    expect(run(scratchDirectory(), [], code)).toMatch(/^SQLITE_BUSY .*in this process.*\n2$/s);
+  });
+
   test('it is not imported while another program has it open in WAL mode', async () => {
     const cwd = scratchDirectory();
     const code = `${OPEN} db.exec('PRAGMA journal_mode = WAL; ${FILL}'); ${COUNT} process.stdin.resume();`;

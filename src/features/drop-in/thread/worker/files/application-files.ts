@@ -25,7 +25,7 @@ import { adopt } from './adoption.ts';
 import { Application } from './application.ts';
 import { InUse } from './in-use.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
-import { namedLikeSource, refusal } from './messages.ts';
+import { belowSourceName, namedLikeSource, refusal } from './messages.ts';
 import { Mirror, type MirrorDeps, type Urgency } from './mirror.ts';
 import { openingAction } from './opening.ts';
 import { Outage } from './outage.ts';
@@ -200,6 +200,16 @@ export class ApplicationFiles {
     reportUnopenedFiles(this).catch(() => {});
   }
 
+  /** Refuses a path for a new database if a test on another machine would miss one of its directories. */
+  expectFindable(path: string): void {
+    const hidden = this.#hiddenDirectoryOf(path);
+    if (hidden !== undefined) throw belowSourceName(path, hidden);
+  }
+
+  #hiddenDirectoryOf(path: string): string | undefined {
+    return relative(this.names.root, dirname(path)).split(sep).find(hasSourceName);
+  }
+
   async #open(request: OpenRequest): Promise<Opened> {
     const { path, create, isReadOnly, isOwnFile } = request;
     const { locator, provisioner } = await this.access();
@@ -213,6 +223,7 @@ export class ApplicationFiles {
       const state = stateOf(path);
       // An empty file is an empty database, which needs no permission to be created.
       const provision = { name, path, create: create || found.kind !== 'missing', isOwnFile };
+      if (location.id === null && provision.create) this.expectFindable(path);
       if (await provisioner.provide(provision, action === 'import')) imported = state;
       location = await locator.locate(path);
     }
@@ -228,7 +239,7 @@ export class ApplicationFiles {
       await this.records.add(locator, location, false);
       return { name, mirror: null };
     }
-    const hidden = relative(this.names.root, dirname(path)).split(sep).find(hasSourceName);
+    const hidden = this.#hiddenDirectoryOf(path);
     if (hidden !== undefined) this.noticeOnce(namedLikeSource(hidden));
     this.vacated.delete(path);
     const shared = this.#share(location);

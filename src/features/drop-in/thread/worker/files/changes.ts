@@ -256,6 +256,8 @@ export class FileChanges {
         id: source.id!,
       };
     });
+    for (const { source, path, name } of moves)
+      if (name !== null && name !== source.name) this.#files.expectFindable(path);
     await this.#expectUnused(sources);
     const reports: (() => void)[] = [];
     await this.#withoutWriters(sources, async () => {

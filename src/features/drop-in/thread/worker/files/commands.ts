@@ -124,6 +124,7 @@ export class FileCommands {
     const location = await this.#locateReplicated(path);
     const { name, found, sidecar } = location;
     if (!hasData(found)) throw badRequest(`${path} has no data`, 'nothing was changed');
+    if (location.id === null) this.#files.expectFindable(path);
     if (found.kind === 'mirror')
       await this.#withLock(sidecar, (lock) => new Journal(sidecar, lock).recover());
     if (location.id === null) await provisioner.provide({ name, path, create: true }, true);

@@ -164,6 +164,14 @@ export function encryptedImport(path: string, name: string): string {
   return `${path} was imported into the encrypted database ${name}, and is now encrypted, so other programs cannot open it. The original was not kept. To make it an ordinary file again, run: ${command('file', 'release', path)}`;
 }
 
+export function belowSourceName(path: string, directory: string): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} cannot become a database, because the directory ${directory} is named like a module or a settings file, and other machines would report it as missing`,
+    { outcome: 'not-applied', hint: `give the directory another name, such as ${directory}-data` },
+  );
+}
+
 export function namedLikeSource(directory: string): string {
   return `the directory ${directory} has a database, but is named like a module or a settings file. On a machine that lacks it, exists and stat report it as missing until it or its parent is listed. Rename it if the application tests for it`;
 }
