@@ -130,7 +130,7 @@ async function required<H>(store: BackupStore, key: string): Promise<StoredObjec
 }
 
 /** Throws `FORBIDDEN`. */
-export function requireKey({ opensFor }: Codec, { keys }: Base): void {
+export function requireKey({ opensFor }: Codec, { keys }: Pick<Base, 'keys'>): void {
   if (keys.length === 0 || keys.some((key) => opensFor.includes(key))) return;
   const given =
     opensFor.length === 0 ? 'no private key was given' : `not to ${opensFor.join(', ')}`;

@@ -27,6 +27,11 @@ export async function recipientOf(identity: string): Promise<string> {
   }
 }
 
+/** Whether one private key decrypts what is encrypted to either list of fingerprints. */
+export function shareKey(a: readonly string[], b: readonly string[]): boolean {
+  return a.some((key) => b.includes(key));
+}
+
 /** Identifies a public key by 16 hexadecimal digits. */
 export async function fingerprintOf(recipient: string): Promise<string> {
   return (await sha256(new TextEncoder().encode(recipient))).slice(0, 16);

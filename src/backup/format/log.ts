@@ -8,7 +8,7 @@ import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type Entry, type LogIndex, readEntry } from '../../wire/entry.ts';
 import { readAhead } from '../async-helpers.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
-import type { Base } from './base.ts';
+import { type Base, requireKey } from './base.ts';
 import type { Codec } from './codec.ts';
 import {
   damaged,
@@ -71,7 +71,7 @@ export async function writePiece(
 
 /**
  * Yields the records after a base, piece by piece, to the end of its chain. At a damaged or missing
- * piece it throws `CORRUPT` with the piece's key, after yielding all earlier records.
+ * piece it throws `CORRUPT` with the piece's key, after yielding all earlier records. At a piece for other keys it throws `FORBIDDEN`.
  */
 export async function* readLog(
   store: BackupStore,
@@ -81,6 +81,7 @@ export async function* readLog(
   let next = base.index + 1;
   for await (const { key, header, body } of storedPieces(store, base)) {
     if (header.index < next) continue;
+    requireKey(codec, { keys: header.keys ?? [] });
     const records = readRecords(key, header, await codec.open(key, body));
     yield { key, records: records.slice(next - header.first) };
     next = header.index + 1;

@@ -35,7 +35,15 @@ const FIELDS: readonly (readonly [RegExp, Fields])[] = [
     },
   ],
   [/\/parts\//, { file: isCount, offset: isCount }],
-  [/\/log\//, { first: isCount, index: isCount, wall: isTime }],
+  [
+    /\/log\//,
+    {
+      first: isCount,
+      index: isCount,
+      wall: isTime,
+      keys: (value) => value === undefined || isStringArray(value),
+    },
+  ],
   [/\/head$/, { base: isString, piece: isCount }],
   [/^newest$/, { chain: isString }],
   [/^gaps\//, { problem: isString, foundAt: isTime }],
@@ -55,6 +63,8 @@ export interface PieceHeader extends Position {
   readonly first: LogIndex;
   /** The time that leaders have spent applying entries since the newest base. It only schedules the next base. */
   readonly replayMs?: number;
+  /** Fingerprints of the keys that decrypt the piece, if they differ from those of the chain's bases. */
+  readonly keys?: readonly string[];
 }
 
 /** Header of a base's manifest. */

@@ -87,6 +87,11 @@ export class ChainWriter {
     deps.spool.markUploaded(chain.end.index);
   }
 
+  /** Whether the bases are for other keys than this node's. The chain then only gets the log up to its successor's base. */
+  get hasOtherKeys(): boolean {
+    return this.base !== null && this.base.keys.join() !== this.#deps.codec.sealsFor.join();
+  }
+
   /** An estimate of the time that the entries since `base` take to replay. */
   get replayMs(): number {
     return Math.round(workMs(this.#deps.node) - this.#workAtBase);
@@ -126,7 +131,8 @@ export class ChainWriter {
     const { node, store, codec } = this.#deps;
     const [limit, startedAt] = [this.#pieceBytes, node.now()];
     this.#pieceBytes = SMALL_OBJECT_BYTES;
-    const header = { ...piece.header, replayMs: this.replayMs };
+    const keys = this.hasOtherKeys && { keys: codec.sealsFor };
+    const header = { ...piece.header, replayMs: this.replayMs, ...keys };
     const isNew = await writePiece(store, codec, this.name, { ...piece, header });
     this.#pieceBytes = nextObjectBytes(limit, piece.bytes.length, node.now() - startedAt);
     return isNew;

@@ -13,6 +13,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { semaphore, whenAborted } from '../async-helpers.ts';
 import type { Base } from '../format/base.ts';
 import { type Chain, chainNames, lastPiece, readChain, readChains } from '../format/catalog.ts';
+import { shareKey } from '../format/encryption-keys.ts';
 import { recordGap } from '../format/gap-records.ts';
 import { newChainName } from '../format/object-keys.ts';
 import {
@@ -122,12 +123,12 @@ export class Shipper {
 
   /** The newest chain that can be restored. */
   get newest(): ChainWriter | null {
-    return this.hasBase ? this.#chain : this.#previous;
+    return this.#chain?.base != null ? this.#chain : this.#previous;
   }
 
-  /** Whether the current chain has a base, so that the next leader can continue it without this node. */
+  /** Whether the current chain has a base for this node's keys, so that the next leader can continue it without this node. */
   get hasBase(): boolean {
-    return this.#chain?.base != null;
+    return this.#chain?.base != null && !this.#chain.hasOtherKeys;
   }
 
   get failure(): QuorliteError | null {
@@ -173,8 +174,8 @@ export class Shipper {
   async flush(): Promise<void> {
     const index = this.#deps.spool.last;
     const isBackedUp = (): boolean =>
-      this.#chain?.base != null &&
-      this.#chain.broken === '' &&
+      this.hasBase &&
+      this.#chain?.broken === '' &&
       this.#chain.end.index >= index &&
       this.openGap === '';
     this.#checkAt = 0;
@@ -212,7 +213,7 @@ export class Shipper {
     const chain = this.#chain;
     if (this.openGap !== '' || this.#inherited !== null) return true;
     if (!config.continuous && config.cron === 'off') return false;
-    if (chain?.base == null || chain.broken !== '') return true;
+    if (chain?.base == null || chain.broken !== '' || chain.hasOtherKeys) return true;
     if (chain.logBytes > Math.max(LONG_LOG_BYTES, chain.base.bytes)) return true;
     const maxReplayMs = Math.max(LONG_REPLAY_MS, chain.base.bytes / BASE_BYTES_PER_MS);
     if (config.continuous && chain.replayMs > maxReplayMs) return true;
@@ -323,13 +324,23 @@ export class Shipper {
     this.#ended = { name, end, broken, replacedFrom: undefined };
     // A chain that precedes a gap of this history would come to overlap its successor.
     if (broken === LOG_NOT_KEPT) return undefined;
-    return others.findLast((chain) => this.#obstacle(chain, spool.crcAt(chain.end.index)) === '');
+    return others.findLast(
+      (chain) =>
+        this.#hasOwnKeys(chain) && this.#obstacle(chain, spool.crcAt(chain.end.index)) === '',
+    );
+  }
+
+  #hasOwnKeys({ bases }: Chain): boolean {
+    return bases.at(-1)!.keys.join() === this.#deps.codec.sealsFor.join();
   }
 
   /** Why a chain cannot be continued, or ''. `crc` is this history's checksum at its end. */
-  #obstacle({ bases, end }: Chain, crc: number | null): string {
+  #obstacle(chain: Chain, crc: number | null): string {
     const { config, codec, spool } = this.#deps;
-    if (bases.at(-1)!.keys.join() !== codec.sealsFor.join()) return 'backup.publicKey was changed';
+    const { bases, end } = chain;
+    // The log is only encrypted to this node's keys, and one key must decrypt a whole chain.
+    const canFinish = config.continuous && shareKey(bases.at(-1)!.keys, codec.sealsFor);
+    if (!this.#hasOwnKeys(chain) && !canFinish) return 'backup.publicKey was changed';
     if (end.index > spool.last) return OTHER_WRITER;
     if (crc !== null) return crc === end.crc ? '' : OTHER_WRITER;
     // Below feature level 6, an erasure keeps no checksum. The time of the last write also identifies a history.
@@ -487,13 +498,14 @@ export class Shipper {
     const chain = this.#chain;
     if (chain !== null && config.continuous) {
       await chain.shipTo(index);
-      if (chain.broken === '') {
+      if (chain.broken === '' && !chain.hasOtherKeys) {
         // The volume may have returned during an earlier attempt.
         if (chain.base === null) await this.#recordRemount(index);
         return { chain, piece: chain.pieceAfter(index) };
       }
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
-      node.options.logger.warn(NEW_CHAIN, { ...fields, to: this.#deps.store.label });
+      if (chain.broken !== '')
+        node.options.logger.warn(NEW_CHAIN, { ...fields, to: this.#deps.store.label });
     }
     await this.#recordRemount(index);
     const ended = chain ?? this.#ended;

@@ -1,11 +1,12 @@
 /**
- * Checks that a follower could continue the leader's backup: it has the same keys and finds the
+ * Checks that a follower could continue the leader's backup: it shares a key with it and finds the
  * backup in its own store. With a local directory on each machine, every directory would look valid
  * but only one would be current.
  */
 import type { BackupStatus } from '../../node/backup-contract.ts';
 import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError } from '../../util/error.ts';
+import { shareKey } from '../format/encryption-keys.ts';
 import { headKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
 
@@ -27,8 +28,8 @@ export class Standby {
   /** Returns the known problem, or ''. Polls the store until it finds the backup. */
   problemWith({ name, node, keys }: BackupStatus, ownKeys: readonly string[]): string {
     if (name === null) return '';
-    if (keys.join() !== ownKeys.join())
-      return `node ${node} is the leader and has a different backup.publicKey: use the same key on every voter`;
+    if (keys.join() !== ownKeys.join() && !shareKey(keys, ownKeys))
+      return `node ${node} is the leader and has a different backup.publicKey: use the same key on every voter, and list both keys during a rotation`;
     if (name !== this.#found && this.#clock.monotonicMs() >= this.#checkAt) void this.#check(name);
     return name === this.#found ? '' : this.#problem;
   }

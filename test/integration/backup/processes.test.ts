@@ -3,7 +3,7 @@
  * full disk.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { collect } from '../../../src/backup/async-helpers.ts';
@@ -164,6 +164,37 @@ test('a voter with a different directory or key raises an alarm, and restores no
   const verified = await fetch(`${nodes[1]!.url}/v1/backups/verify`, { method: 'POST' });
   expect(await verified.text()).toContain('do not share');
 });
+
+test('a voter that shares a key with the leader raises no alarm, and takes over under writes without a gap', async () => {
+  const [{ nodes }, db] = await clusterOf(2, []);
+  const [to, before, after] = [scratch(), await keygen(), await keygen()];
+  const lists = [[before.publicKey], [before.publicKey, after.publicKey]];
+  await Promise.all(
+    nodes.map((node, i) => {
+      const file = join(scratch(), 'quorlite.toml');
+      writeFileSync(file, `[backup]\nto = '${to}'\npublicKey = ${JSON.stringify(lists[i])}`);
+      return node.start({ args: ['--config', file] });
+    }),
+  );
+  await db.execute(CREATE);
+  await eventually(
+    async () => (await db.status()).members.filter(({ voter }) => voter).length === 2,
+  );
+  for (const leader of [1, 2, 1]) {
+    if ((await db.status()).leader !== leader) await db.cluster.transfer(leader);
+    await db.execute(INSERT, [leader]);
+    const { name } = await db.backups.flush();
+    const backup = await eventually(async () => {
+      const seen = (await nodes[2 - leader]!.status())?.backup;
+      return seen?.name === name ? seen : null;
+    });
+    expect(backup).toMatchObject({ problem: '', gaps: [] });
+    await db.execute(INSERT, [0]);
+  }
+  await db.backups.flush();
+  const { identities } = before;
+  expect(await replayed(openServerStore(to), { identities })).toEqual([1, 0, 2, 0, 1, 0]);
+}, 60_000);
 
 test.skipIf(!canMount())(
   'a full disk fails the full backup, but neither the node nor continuous backup',

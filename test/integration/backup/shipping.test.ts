@@ -250,6 +250,30 @@ test.concurrent('either private key decrypts a backup, and no other does; new ke
   await expect(replayed(store, { identities: [identities[2]!] })).rejects.toThrow(sealed!.keys[0]);
 });
 
+test.concurrent('a key rotation in two steps leaves no gap, and encrypts nothing to the removed key', async (t) => {
+  const [oldKey, newKey] = [await generateX25519Identity(), await generateX25519Identity()];
+  const [before, after] = [await identityToRecipient(oldKey), await identityToRecipient(newKey)];
+  const [to, dataDir] = [scratch(t), scratch(t)];
+  const store = openServerStore(to);
+  for (const [step, publicKey] of [[before], [before, after], [after]].entries()) {
+    const node = await nodeWith({ to, publicKey }, dataDir, t);
+    await node.client.backups.flush(PATIENT);
+    expect((await node.client.status()).backup).toMatchObject({ problem: '', gaps: [] });
+    await node.shutdown();
+    // A write that no backup has received, as during a change of leader.
+    const between = await nodeWith(undefined, dataDir, t);
+    await between.client.execute(INSERT, [step]);
+    await between.shutdown();
+  }
+  const bases = (await listChains(store)).flatMap((chain) => chain.bases);
+  expect(bases.map(({ keys }) => keys.length)).toEqual([1, 2, 1]);
+  expect(await replayed(store, { base: bases[0], identities: [oldKey] })).toEqual([0]);
+  expect(await replayed(store, { base: bases[1], identities: [newKey] })).toEqual([0, 1]);
+  await expect(replayed(store, { base: bases[1], identities: [oldKey] })).rejects.toMatchObject({
+    code: 'FORBIDDEN',
+  });
+});
+
 test.concurrent('an S3 outage raises an alarm without blocking writes, and the backup then catches up without a gap', async (t) => {
   const { s3, db, store } = await onS3(t, { interval: 10 });
   s3.fault = () => 'cut';
