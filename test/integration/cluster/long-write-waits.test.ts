@@ -265,10 +265,10 @@ test('replicas that apply a long write serve its result, and a follower may be k
         await reader.queryColumn(VALUES, [], { consistency: 'session', minIndex: index }),
       ).toEqual(['long']);
       expect(await reader.queryColumn(VALUES)).toEqual(['long']);
-      // The replica itself is not done yet.
-      expect(await reader.queryColumn(VALUES, [], { consistency: 'stale' })).toEqual([]);
     }),
   );
+  // The observer itself is not done yet. A follower has started together with the leader.
+  expect(await readers[1]!.queryColumn(VALUES, [], { consistency: 'stale' })).toEqual([]);
   for (const { url } of [leader, survivor, observer])
     expect((await fetch(`${url}/readyz`)).status).toBe(200);
   await victim.start();

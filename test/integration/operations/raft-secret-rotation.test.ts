@@ -104,9 +104,14 @@ test('a node that has only the old secret is disconnected when the others remove
   ]);
 });
 
+/** What the CLI, a proxy or a driver derives from a node's configuration. `ClientTls` omits it. */
+function tlsOf(secret: string, secretAlternate: string): object {
+  return { auto: true, secret, secretAlternate };
+}
+
 test('rolling restarts fail no request of a client', async () => {
   const { urls, node, start } = await startCluster();
-  const db = connect(urls, { token: API, tls: { auto: true, secret: OLD, secretAlternate: NEW } });
+  const db = connect(urls, { token: API, tls: tlsOf(OLD, NEW) });
   onTestFinished(() => db.close());
   for (const secrets of [ADDED, SWAPPED, REMOVED]) {
     for (const id of IDS) {
@@ -125,7 +130,7 @@ test('a client certificate from the old secret stops working on an open connecti
   const node = await startNode({ ...config, ...ADDED });
   onTestFinished(() => node.shutdown());
   function client(secret: string, secretAlternate: string) {
-    const db = connect(node.url, { tls: { auto: true, secret, secretAlternate } });
+    const db = connect(node.url, { tls: tlsOf(secret, secretAlternate) });
     onTestFinished(() => db.close());
     return db;
   }
