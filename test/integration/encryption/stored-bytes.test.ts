@@ -55,7 +55,7 @@ test('restores, forks of the past and observers store no marker', async () => {
 });
 
 test('the temporary directory of a command that replays a backup is encrypted', async () => {
-  await inTemporaryFolder({} as Source, async ({ folder }) => {
+  await inTemporaryFolder({ watch: (work) => work } as Source, async ({ folder }) => {
     replaceFile(folder, 'checkpoint-1.data', Buffer.from('zqxrowqz'));
     expect(readdirSync(folder.label)).toEqual(['checkpoint-1.data']);
     expect(found(folder.label, 'x')).toEqual([]);

@@ -31,7 +31,7 @@ let leaderId: number;
 let followerId: number;
 let leader: Client;
 let follower: Client;
-/** Virtual duration of a trial run, and of a long entry on a follower. */
+/** Virtual duration of a trial run, and the time that a follower needs after it. */
 let trialMs: number;
 let applyMs: number;
 /** The same for an ordinary entry in a thread, such as the first attempt of a long write. */
@@ -43,7 +43,9 @@ const openApplyThread: OpenApplyThread = ({ timers }) => {
   return {
     ...thread,
     run(work, store, done, progress) {
-      const ms = progress ? trialMs : work.long ? applyMs : attemptMs;
+      const isFollower = timers === cluster.member(followerId).process.platform.timers;
+      const ownTrialMs = trialMs + (isFollower ? applyMs : 0);
+      const ms = progress ? ownTrialMs : work.long ? applyMs : attemptMs;
       thread.run(work, store, (...result) => {
         const timer = timers.after(ms, () => done(...result));
         cancel = () => {

@@ -186,7 +186,8 @@ test('a write that is endless, fails or is stopped leaves only its error in the 
   await follower.execute(INSERT, ['next']);
   expect(await values()).toEqual(['next']);
   expect(resolutions()).toEqual(['SQL_TIMEOUT', 'SQL_CONSTRAINT', 'ABORTED']);
-  expect(longRuns).toBe(4);
+  // Each node has tried each of them.
+  expect(longRuns).toBe(3 * 4);
 });
 
 test('a retry joins the running trial, and a lower budget travels with a forwarded write', async () => {

@@ -35,6 +35,8 @@ const CALM = {
 const DURATIONS_MS = ciOrCampaign([1000, 3000, 8000], [8000]);
 /** Workloads with events that only the longest run reaches. */
 const RARE_EVENTS = ['counters', 'devices', 'long-writes'];
+/** They also depend on chance, so further seeds run until all have occurred. */
+const SEEDS = [2, 3, 4];
 /** Workloads that share a name in the simulator's list are tested separately here. */
 const APART = [cache, eviction, retention, topics];
 const ALL = [...WORKLOADS.filter(({ name }) => !APART.some((one) => one.name === name)), ...APART];
@@ -106,7 +108,7 @@ type Lie = (db: Client) => object;
 type Call = (...given: never[]) => Promise<unknown>;
 
 /** Runs a workload with clients modified by `lie`. */
-function run(name: string, faultsMs: number, lie: Lie = () => ({})): Promise<RunResult> {
+function run(name: string, faultsMs: number, lie: Lie = () => ({}), seed = 2): Promise<RunResult> {
   const honest = ALL.find((workload) => workload.name === name)!;
   const workload: Workload = {
     ...honest,
@@ -124,7 +126,7 @@ function run(name: string, faultsMs: number, lie: Lie = () => ({})): Promise<Run
       }),
   };
   const swarm = { ...CALM, faultsMs };
-  return simulate(2, { engine, kind: 'node', workloads: [workload], faults: [], swarm });
+  return simulate(seed, { engine, kind: 'node', workloads: [workload], faults: [], swarm });
 }
 
 function lyingDevice(device: SimulatedDevice, lie: Lie): SimulatedDevice {
@@ -370,8 +372,11 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
 describe('without faults', () => {
   test.each(NAMES)('%s makes progress', SLOW, async (name) => {
     let missing = ACHIEVED[name]!;
-    for (const ms of RARE_EVENTS.includes(name) ? DURATIONS_MS.slice(-1) : DURATIONS_MS) {
-      const { failure, counts } = await run(name, ms);
+    const runs = RARE_EVENTS.includes(name)
+      ? SEEDS.map((seed) => ({ seed, ms: DURATIONS_MS.at(-1)! }))
+      : DURATIONS_MS.map((ms) => ({ seed: SEEDS[0], ms }));
+    for (const { seed, ms } of runs) {
+      const { failure, counts } = await run(name, ms, undefined, seed);
       expect(failure).toBeNull();
       missing = missing.filter((what) => !counts[`${name} ${what}`]);
       if (missing.length === 0) break;
