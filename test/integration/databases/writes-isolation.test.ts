@@ -37,10 +37,10 @@ let leader: Node;
 let db: Client;
 let a: Client;
 let b: Client;
-/** Trials do not finish until their callbacks are called. */
+/** The leader's trials do not finish until their callbacks are called. */
 const trials = new Set<() => void>();
 
-const openApplyThread: OpenApplyThread = () => {
+const openApplyThread: OpenApplyThread = ({ timers }) => {
   const thread = inProcessThread(engineUnderTest(), FEATURES, null);
   let cancel: (() => void) | null = null;
   return {
@@ -55,7 +55,7 @@ const openApplyThread: OpenApplyThread = () => {
         };
         const finish: () => void = end(() => done(...result));
         cancel = end(() => store.abort());
-        if (progress) trials.add(finish);
+        if (progress && timers === leader.options.platform.timers) trials.add(finish);
         else finish();
       });
     },
