@@ -1,7 +1,8 @@
 /** Tests listing and cancelling running statements across a cluster. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../../src/client/embedded.ts';
+import type { Node } from '../../../src/node/node.ts';
 import type { RunningStatement } from '../../../src/node/statements-contract.ts';
 import { virtualThreads } from '../../../src/tools/simulator/cluster/virtual-thread.ts';
 import type { Random } from '../../../src/tools/simulator/virtual/random.ts';
@@ -103,7 +104,10 @@ test('a cancelled long write applies nothing, and the writers that waited contin
 });
 
 test('a committed write is listed on the nodes that apply it, and cannot be cancelled', async () => {
-  const { leader, follower, third, at, operator, list } = await start('committed');
+  const { cluster, leader, follower, third, at, operator, list } = await start('committed');
+  // Without the leader's trial, the followers start after the commit.
+  const { trials } = (cluster.member(leader).service.inside as Node).peering!;
+  vi.spyOn(trials, 'share').mockImplementation(() => {});
   await at(leader).execute(LONG_WRITE);
   let statements = await list();
   while (statements.length < 2) statements = await list();
