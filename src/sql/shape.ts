@@ -17,7 +17,7 @@ const LISTED_VALUE = /(?<=[(,] ?)(?:null|true|false|[-+] ?\?)(?= ?[,)])/gi;
 /** Rows of VALUES that are the same. A row may contain calls. */
 const REPEATED_ROWS = /(\((?:[^()]|\([^()]*\))*\))(?: ?, ?\1)+/g;
 /** What is left of a list or a row at the end of truncated SQL. */
-const CUT_LIST = /(?:(?<=\)) ?, ?(?:\([^()]*)?|(?<=…)[ ,]*)$/;
+const CUT_LIST = /(?:(?<=\)) ?, ?(?:\([^()]*)?|(?<=\u2026)[ ,]*)$/;
 
 /**
  * The first tokens of the SQL, with '?' for each token of the `hidden` kinds and ' ' for white
