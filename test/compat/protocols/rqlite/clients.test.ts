@@ -67,7 +67,12 @@ describe('unmodified rqlite clients', { timeout: INSTALL_MS }, () => {
     expect((await data.execute(inserts)).getFirstError().message).toMatch(/^UNIQUE/);
     for (const format of ['sql', 'dump']) {
       const copy = await buffer(await backups.backup(format));
-      await data.execute('DELETE FROM moons');
+      // As in rqlite, a dump cannot create a table that exists.
+      const tables = await data.query(
+        "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%'",
+        { level: 'strong' },
+      );
+      for (const { name } of tables.toArray()) await data.execute(`DROP TABLE "${name}"`);
       expect(await text(await backups.load(copy, format))).toBe('{"results":[]}');
       const rows = await data.query('SELECT * FROM moons WHERE name = "Io"', { level: 'strong' });
       expect(rows.toArray()).toEqual([{ id: 1, name: 'Io' }]);

@@ -259,11 +259,13 @@ test('a call without a response ends on timeout, abort or close', async () => {
       db.execute(INSERT, [], options).catch((error) => error),
     ),
   );
+  await eventually(() => server.asked.length === 1);
+  // The second write is sent when the first has ended.
+  stop.abort();
   await eventually(() => server.asked.length === 2);
   await expect(db.query('SELECT 1', [], { timeoutMs: 50 })).rejects.toMatchObject({
     code: 'TIMEOUT',
   });
-  stop.abort();
   await db.close();
   expect(await ends).toMatchObject([
     { code: 'ABORTED', outcome: 'unknown' },
