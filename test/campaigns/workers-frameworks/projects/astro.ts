@@ -3,7 +3,7 @@ import { samples } from '../../../support/doc-samples.ts';
 import { CURRENT, GUIDE, LISTEN, type Project, VISIT } from '../project.ts';
 
 export const project: Project = {
-  dependencies: { '@astrojs/cloudflare': '14.4.4', astro: '7.5.8', wrangler: '4.178.0' },
+  dependencies: { '@astrojs/cloudflare': '14.4.4', astro: '7.5.8', wrangler: '4.180.0' },
   wrangler: { ...CURRENT, main: '@astrojs/cloudflare/entrypoints/server' },
   files: {
     ...samples(['src/middleware.js'], GUIDE),

@@ -3,7 +3,7 @@ import { samples } from '../../../support/doc-samples.ts';
 import { CURRENT, GUIDE, LISTEN, type Project, VISIT, WRANGLER_LISTEN } from '../project.ts';
 
 export const project: Project = {
-  dependencies: { nuxt: '4.8.0', wrangler: '4.178.0' },
+  dependencies: { nuxt: '4.8.0', wrangler: '4.180.0' },
   wrangler: CURRENT,
   files: {
     ...samples(['server/middleware/0.database.js'], GUIDE),

@@ -9,7 +9,7 @@ export const project: Project = {
     '@sveltejs/vite-plugin-svelte': '7.5.0',
     svelte: '5.66.0',
     vite: '8.4.6',
-    wrangler: '4.178.0',
+    wrangler: '4.180.0',
   },
   wrangler: {
     ...CURRENT,
