@@ -266,7 +266,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     const page = await served.open('cluster');
     // Not node 1, which serves this page and dies below.
     const next = page
-      .locator('role=button[name=/^Make node [23] the leader$/][disabled=false]')
+      .locator('role=button[name=/^Make leader: node [23]$/][disabled=false]')
       .first();
     const id = /\d/.exec((await next.getAttribute('aria-label')) ?? '')![0];
     await next.click();

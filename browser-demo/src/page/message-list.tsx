@@ -41,7 +41,6 @@ function MessageButton({ message }: { readonly message: MessageView }): JSX.Elem
       type="button"
       class="button small"
       title={text}
-      aria-label={`n${from} to n${to}: ${text}`}
       aria-pressed={picked.value?.id === id}
       onClick={() => pick(message)}
     >

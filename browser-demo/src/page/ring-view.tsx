@@ -200,9 +200,6 @@ function NodeButton({
   const { id, role, state, term, commit, applied, hash } = node;
   const word = state === 'running' ? role : state;
   const down = state === 'dead' || state === 'failed';
-  const name = down
-    ? `node ${id}: ${word}${node.why === '' ? '' : `, ${node.why}`}`
-    : `node ${id}: ${word}, term ${term}, committed ${commit}, applied ${applied}`;
   return (
     <button
       type="button"
@@ -213,7 +210,7 @@ function NodeButton({
         '--node-radius': `${place.radius}px`,
         '--term': down ? 'var(--line)' : termVariable(term),
       }}
-      aria-label={name}
+      title={down ? node.why : `Applied up to entry ${applied}`}
       aria-pressed={selected.value === id}
       onClick={() => {
         selected.value = selected.value === id ? 0 : id;

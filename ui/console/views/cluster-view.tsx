@@ -215,7 +215,7 @@ function Actions(props: {
           type="button"
           class="button"
           disabled={leader === null || leader === id || !reachable}
-          aria-label={`Make node ${id} the leader`}
+          aria-label={`Make leader: node ${id}`}
           onClick={() => decide('transfer')}
         >
           Make leader

@@ -327,17 +327,11 @@ function Heading(props: { readonly column: SchemaColumn; readonly order: Order }
   const direction = descending ? 'descending' : 'ascending';
   return (
     <th scope="col" aria-sort={column === name ? direction : undefined}>
-      <button
-        type="button"
-        class="sort"
-        aria-label={name}
-        title="Sort"
-        onClick={() => sortBy(name)}
-      >
+      <button type="button" class="sort" title="Sort" onClick={() => sortBy(name)}>
         {key > 0 && <Icon name="key" />}
         <span class="column-name">{name}</span>
         <span class="column-type">{generated ? 'generated' : type.toLowerCase()}</span>
-        <span class={column === name ? 'sort-mark' : 'sort-mark off'}>
+        <span class={column === name ? 'sort-mark' : 'sort-mark off'} aria-hidden="true">
           {column === name && descending ? '↓' : '↑'}
         </span>
       </button>
