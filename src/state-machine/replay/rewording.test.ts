@@ -67,6 +67,11 @@ const CASES: readonly (readonly [readonly Operation[], string, string])[] = [
     'rights is a list of one or more of read, write, observe, admin',
     'rights must be a list of one or more of read, write, observe, admin; the edit right requires feature level 3',
   ],
+  [
+    [execute("ATTACH ':memory:' AS other")],
+    'ATTACH is not allowed: a cluster has one database',
+    'ATTACH is not allowed: a statement can use only one database; connect to each database separately, or keep the tables in one',
+  ],
   [[execute('-- nothing')], 'the text holds no statement', 'the SQL contains no statement'],
   [
     [{ op: 'settings', patch: { valueBytes: 1 } }],

@@ -128,6 +128,10 @@ const SQL_NOT_ALLOWED: readonly Rule[] = [
     'Quorlite makes the settings of SQLite itself; allowed are {}',
     "Quorlite manages SQLite's settings; the allowed PRAGMAs are $1",
   ],
+  [
+    'a cluster has one database',
+    'a statement can use only one database; connect to each database separately, or keep the tables in one',
+  ],
   ['it is a setting of the cluster', 'it is a cluster setting'],
   ['it would change what statements do', 'it would change the behaviour of statements'],
   [
