@@ -41,11 +41,11 @@ function staleFiles(folder, pages) {
 }
 
 const { check } = parseArgs({ options: { check: { type: 'boolean' } } }).values;
-const surface = readSurface(ROOT);
-const pages = renderPages(surface);
+const items = readSurface(ROOT);
+const pages = renderPages(items);
 const folder = join(ROOT, OUTPUT);
 const stale = staleFiles(folder, pages);
-const problems = undocumented(surface.items);
+const problems = undocumented(items);
 
 if (check) {
   problems.push(

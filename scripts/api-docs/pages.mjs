@@ -73,7 +73,8 @@ export const PAGES = [
   {
     name: 'd1',
     title: 'D1 adapter API',
-    summary: "A `D1Database` backed by Quorlite, and a migrator for Wrangler's migrations.",
+    summary:
+      "A `D1Database` backed by Quorlite, and a migrator for Wrangler's migrations. Prepared statements have D1's methods.",
     entries: ['./d1'],
   },
   {
@@ -98,7 +99,7 @@ export const PAGES = [
     name: 'sqlite3',
     title: 'sqlite3 driver API',
     summary:
-      'The API of the `sqlite3` package for a file name or a client, for knex, Sequelize and TypeORM.',
+      'The API of the `sqlite3` package for a file name or a client, for knex, Sequelize and TypeORM. `Statement` and `Backup` have the members of their originals.',
     entries: ['./sqlite3'],
   },
   {
@@ -137,19 +138,59 @@ export const OTHER_ENTRIES = {
   './package.json': 'The package manifest',
 };
 
+/** The types in the signature of nearly every SQL call. Only the index links to them. */
+export const SQL_TYPES = ['Query', 'Sql', 'Params', 'Row', 'SqlValue'];
+
 /**
- * Implementation types that appear in public signatures. The reference neither lists their members
- * nor follows the types that they mention.
+ * Types that get only their comment. The reference does not follow the types that they mention.
+ * A name that two declarations share needs its kind.
  */
 export const OPAQUE = new Set([
-  'BunWebSockets',
+  // Implementation types that appear in public signatures.
+  'AdminRequest',
   'ClientRuntime',
-  'Driver',
+  'ConsoleFiles',
+  'DurableObjectStorage',
   'Engine',
-  'OpenTelemetryApi',
-  'PrismaConnection',
+  'MemberRequest',
   'PublicService',
   'Tracing',
+  // Shapes that another library or the platform defines.
+  'Args',
+  'Backup',
+  'BackupBucket',
+  'BaseEmitter',
+  'BunWebSockets',
+  'Cached',
+  'class Statement',
+  'D1PreparedStatement',
+  'Driver',
+  'EachArgs',
+  'Emitter',
+  'Fetcher',
+  'Journal',
+  'ObjectContext',
+  'ObjectNamespace',
+  'ObjectStorage',
+  'ObjectStub',
+  'OpenArgs',
+  'OpenTelemetryApi',
+  'PrismaConnection',
+  'PrismaRawClient',
+  'Sqlite3',
   'UpgradeRequest',
   'UpgradeSocket',
+  // Computed types, whose comment is clearer than their definition.
+  'ActionArgs',
+  'ActionCall',
+  'ActionName',
+  'NamedInput',
+  'OrmQuery',
+  'OrmRow',
+  'StateRefs',
+  'UserRows',
+  'WithCall',
+  // Listed in errors.md.
+  'ErrorCode',
+  'ErrorDetails',
 ]);

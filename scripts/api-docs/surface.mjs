@@ -15,12 +15,14 @@ const KINDS = [
   [ts.isTypeAliasDeclaration, 'type'],
 ];
 const HIDDEN = ts.ModifierFlags.Private | ts.ModifierFlags.Protected;
+/** `keyof typeof TABLE` means nothing to a reader who cannot see the table. */
+const DERIVED = /\btypeof [A-Z]/;
 const FULL_TYPE = ts.TypeFormatFlags.NoTruncation | ts.TypeFormatFlags.InTypeAlias;
 
 /**
- * Returns `items`, one per declaration, and `entries`, which maps each entry point to the items that
- * it exports. An item has `name`, `kind`, `page`, `place`, `doc`, `code`, `uses` (other items),
- * `inherited` (member names), `members` and `exportedBy`.
+ * Returns one item per declaration. An item has `name`, `kind`, `page`, `place`, `doc`, `code`, `uses`
+ * (other items), `bases`, `inherited` (member names), `members` and `exportedBy`. A constant without
+ * a declared type has a `value` instead of `code`.
  */
 export function readSurface(root) {
   const files = entryFiles(root);
@@ -38,7 +40,7 @@ export function readSurface(root) {
   };
   assign((exported) => exported.filter(({ exportedBy }) => exportedBy.length === 1));
   assign((exported) => surface.reachableFrom(exported));
-  return { entries, items: surface.items().filter(({ page }) => page) };
+  return surface.items().filter(({ page }) => page);
 }
 
 /** Maps each entry point in package.json to the source of its default type declarations. */
@@ -81,7 +83,8 @@ class Surface {
   reachableFrom(items) {
     const reached = new Set(items);
     for (const item of reached) {
-      for (const used of [item, ...item.members].flatMap(({ uses }) => uses)) reached.add(used);
+      const parts = [item, ...item.bases, ...item.members];
+      for (const used of parts.flatMap(({ uses }) => uses)) reached.add(used);
     }
     return reached;
   }
@@ -96,49 +99,49 @@ class Surface {
     if (!kind) return null;
     const { name } = symbol;
     const item = { name, kind, place: this.#place(node), doc: docOf(symbol.declarations) };
-    Object.assign(item, { code: null, uses: [], inherited: [], members: [], exportedBy: [] });
+    Object.assign(item, { uses: [], bases: [], inherited: [], members: [], exportedBy: [] });
     // Registered before its members are read, because types can be recursive.
     this.#items.set(symbol, item);
-    if (!OPAQUE.has(name)) Object.assign(item, this.#describe(item, node, symbol));
-    return item;
+    if (OPAQUE.has(name) || OPAQUE.has(`${kind} ${name}`)) return item;
+    return Object.assign(item, this.#describe(item, node, symbol));
   }
 
   #describe({ name, kind }, node, symbol) {
     if (kind === 'function') return this.#signatures(symbol.declarations);
     if (kind === 'const') {
-      if (!node.type) return { code: `const ${node.getText()}` };
+      if (!node.type) return { value: node.initializer.getText() };
       return { code: `const ${name}: ${node.type.getText()}`, uses: this.#uses([node.type]) };
     }
     if (kind === 'type' && !isRecord(node.type)) {
       const text = textOf(node).replace(/;$/, '');
-      // `keyof typeof TABLE` means nothing to a reader who cannot see the table.
       const type = this.#checker.getDeclaredTypeOfSymbol(symbol);
-      const isDerived = /\btypeof [A-Z]/.test(text) && type.isUnion();
-      const code = isDerived ? `type ${name} =${this.#unionLines(type)}` : text;
-      return { code, uses: isDerived ? [] : this.#uses([node]) };
+      if (!DERIVED.test(text)) return { code: text, uses: this.#uses([node]) };
+      const lines = this.#resolved(type).replace(/(?<=[{;]) (?!})/g, '\n  ');
+      return { code: `type ${name} = ${lines.replace('; }', ';\n}')}` };
     }
     const body = kind === 'type' ? node.type : node;
-    const head = [...(node.typeParameters ?? []), ...(node.heritageClauses ?? [])];
+    const { typeParameters, heritageClauses = [] } = node;
+    const bases = heritageClauses.find(
+      ({ token }) => token === ts.SyntaxKind.ExtendsKeyword,
+    )?.types;
     return {
-      code: head.length > 0 ? textOf(node, body.members.pos - 1) : null,
-      uses: this.#uses(head),
+      code: typeParameters && textOf(node, heritageClauses[0]?.pos ?? body.members.pos - 1),
+      uses: this.#uses(typeParameters ?? []),
+      bases: (bases ?? []).map((base) => ({ type: oneLine(base), uses: this.#uses([base]) })),
       inherited: this.#inherited(symbol, body),
       members: this.#members(body, ''),
     };
   }
 
-  #unionLines({ types }) {
-    const names = types.map((type) => this.#checker.typeToString(type, undefined, FULL_TYPE));
-    return names
-      .sort()
-      .map((name) => `\n  | ${name.replaceAll('"', "'")}`)
-      .join('');
+  #resolved(type) {
+    const text = this.#checker.typeToString(type, undefined, FULL_TYPE);
+    return simplified(text).replaceAll('"', "'").replaceAll(' | undefined', '');
   }
 
   /** Members declared in `body`. Those of a nested object type follow it, as `parent.member`. */
   #members(body, prefix) {
     const byName = new Map();
-    for (const node of body.members.filter(isPublic)) {
+    for (const node of body.members.filter(isShown)) {
       const name = memberName(node);
       byName.set(name, [...(byName.get(name) ?? []), node]);
     }
@@ -167,12 +170,10 @@ class Surface {
   }
 
   #typeText(node) {
-    if (!node.type) return this.#checker.typeToString(this.#checker.getTypeAtLocation(node));
-    const text = node.type
-      .getText()
-      .replace(/\/\*\*[\s\S]*?\*\//g, '')
-      .replace(/\s+/g, ' ')
-      .replace(/^\| /, '');
+    if (!node.type || DERIVED.test(node.type.getText())) {
+      return this.#resolved(this.#checker.getTypeAtLocation(node));
+    }
+    const text = oneLine(node.type);
     return node.questionToken ? text.replace(/ \| undefined$/, '') : text;
   }
 
@@ -192,7 +193,7 @@ class Surface {
     return this.#checker
       .getPropertiesOfType(this.#checker.getDeclaredTypeOfSymbol(symbol))
       .filter(({ declarations: [node] = [] }) => {
-        return node && node.parent !== body && this.#isOwn(node) && isPublic(node);
+        return node && node.parent !== body && this.#isOwn(node) && isShown(node);
       })
       .map(({ declarations: [node] }) => memberName(node))
       .sort();
@@ -234,11 +235,13 @@ function withoutUndefined(type) {
   return rest.length === 1 ? rest[0] : type;
 }
 
-function isPublic(node) {
+function isShown(node) {
   if (ts.isClassStaticBlockDeclaration(node) || ts.getCombinedModifierFlags(node) & HIDDEN) {
     return false;
   }
-  if (node.name && ts.isPrivateIdentifier(node.name)) return false;
+  if (/^(#|__)/.test(node.name?.getText() ?? '')) return false;
+  // The index explains the overloads for `format: 'arrays'` once.
+  if (node.parameters?.some(({ type }) => type?.getText().startsWith('AsArrays<'))) return false;
   return !ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal');
 }
 
@@ -248,27 +251,38 @@ function memberName(node) {
   return ts.isCallSignatureDeclaration(node) ? '' : 'constructor';
 }
 
+/** Without the parts that the index explains once. */
+function simplified(text) {
+  return text.replace(/\breadonly | extends SharingDefinition = SharingDefinition/g, '');
+}
+
+function oneLine(type) {
+  return simplified(type.getText())
+    .replace(/\/\*\*[\s\S]*?\*\//g, '')
+    .replace(/\s+/g, ' ')
+    .replace(/^\| |(?<=<) | (?=>)/g, '');
+}
+
 /** The source of a declaration up to `end`, unindented and without modifiers that callers ignore. */
 function textOf(node, end = node.getEnd()) {
   const file = node.getSourceFile();
   const { character } = file.getLineAndCharacterOfPosition(node.getStart());
-  return file.text
-    .slice(node.getStart(), end)
+  return simplified(file.text.slice(node.getStart(), end))
     .replaceAll(`\n${' '.repeat(character)}`, '\n')
     .replace(/^((export|override|async) )+/, '')
     .replace(/[\s=]+$/, '');
 }
 
-/** The longest doc comment of a declaration's overloads, as `{ text, tags: [{ name, text }] }`. */
+/** The doc comments of a declaration and its overloads, as `{ text, tags: [{ name, text }] }`. */
 function docOf(nodes) {
   const comments = nodes.flatMap((node) => ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc));
-  const [longest = ''] = comments.map((one) => one.getText()).sort((a, b) => b.length - a.length);
-  const [text, ...tags] = longest
-    .replace(/^\/\*\* ?|\s*\*\/$/g, '')
-    .replace(/^ *\* ?/gm, '')
-    .split(/^@/m);
+  const parts = comments.map((comment) => {
+    const text = comment.getText().replace(/^\/\*\* ?|\s*\*\/$/g, '');
+    return text.replace(/^ *\* ?/gm, '').split(/^@/m);
+  });
+  const tags = parts.flatMap((part) => part.slice(1));
   return {
-    text: text.trim(),
+    text: parts.map(([text]) => text.trim()).join('\n\n'),
     tags: tags.map((tag) => {
       const [name] = /^\w*/.exec(tag);
       return { name, text: tag.slice(name.length).trim() };
