@@ -1,4 +1,5 @@
 /** Generates the command sections of docs/reference/cli.md from the command definitions. */
+import { isDeepStrictEqual } from 'node:util';
 import {
   type Command,
   type FlagSpec,
@@ -10,15 +11,21 @@ import {
   DATABASE_FLAGS,
   URL_DETAILS,
 } from '../../../src/tools/cli/connection.ts';
-import { usageLine, wrap } from '../../../src/tools/cli/help.ts';
+import { wrap } from '../../../src/tools/cli/help.ts';
 import { NODE_FLAGS } from '../../../src/tools/cli/node-flags.ts';
 import { quorliteCommand } from '../../../src/tools/cli/quorlite.ts';
-import { flagRows, markdown, withCode } from './tables.ts';
+import { flagRow, markdown, type Row, withCode } from './tables.ts';
 
 /** A command and the words that invoke it, such as `quorlite cluster add`. */
 export interface NamedCommand {
   readonly path: string;
   readonly command: Command;
+}
+
+/** A command that can describe flags for other commands too. */
+interface Home {
+  readonly path: string;
+  readonly rows: ReadonlyMap<string, Row>;
 }
 
 const COLUMNS = 120;
@@ -40,62 +47,93 @@ export async function listCommands(
 /** An index of the commands, followed by one section per command, as Markdown. */
 export async function commandReference(): Promise<string> {
   const commands = await listCommands();
-  const sections = commands.flatMap(({ path, command }) => {
-    const heading = `${'#'.repeat(path.split(' ').length)} ${path}`;
-    // A command that is available at two paths is documented at the top level.
-    const topLevel = `quorlite ${command.name}`;
-    const isAlias =
-      path !== topLevel &&
-      commands.some((one) => one.path === topLevel && one.command.run === command.run);
-    return [heading, ...(isAlias ? [`Same as ${link(topLevel)}.`] : commandBlocks(command, path))];
+  const index = (quorliteCommand.commands ?? []).map(({ name, summary }) => {
+    return [link(`quorlite ${name}`), withCode(summary)];
   });
-  return [commandTable(quorliteCommand, 'quorlite'), ...sections].join('\n\n');
+  // A command that is available at two paths is documented at the top level.
+  const isAlias = ({ path, command }: NamedCommand): boolean =>
+    commands.some((one) => {
+      const isTopLevel = one.path === `quorlite ${command.name}`;
+      return isTopLevel && one.path !== path && one.command.run === command.run;
+    });
+  const homes = commands
+    .filter((one) => !isAlias(one))
+    .map(({ path, command }) => ({ path, rows: ownRows(command.flags ?? {}) }))
+    .sort((a, b) => b.rows.size - a.rows.size);
+  const sections = commands.flatMap(({ path, command }) => [
+    `${'#'.repeat(path.split(' ').length)} ${path}`,
+    ...(isAlias({ path, command })
+      ? [`Same as ${link(`quorlite ${command.name}`)}.`]
+      : commandBlocks(command, path, homes)),
+  ]);
+  return [markdown([['Command', 'Description'], ...index]), ...sections].join('\n\n');
 }
 
-function commandBlocks(command: Command, path: string): string[] {
-  const blocks = [`${withCode(command.summary)}.`, fenced('text', [usageLine(command, path)])];
+function commandBlocks(command: Command, path: string, homes: readonly Home[]): string[] {
+  const { summary, commands, flags = {}, argumentSyntax, examples = [] } = command;
+  const subcommands = commands?.map(({ name }) => link(`${path} ${name}`, name)).join(', ');
+  const database = flags['database'] === DATABASE_FLAGS['database'] && '[--database NAME]';
+  const usage = [path, database, argumentSyntax].filter(Boolean).join(' ');
   // The page explains the URL argument once, under "Connection flags".
-  const details = command.details?.replace(URL_DETAILS, '').trim();
-  if (details) blocks.push(wrap(withCode(details), COLUMNS).join('\n'));
-  if (command.commands) blocks.push(commandTable(command, path));
-  blocks.push(...flagBlocks(command.flags ?? {}, path));
-  if (command.examples) blocks.push(fenced('sh', command.examples));
-  return blocks;
+  const details = command.details?.replace(URL_DETAILS, '') ?? '';
+  // Examples without a flag or a setting only repeat the usage line.
+  const hasExamples = examples.some((example) => / -|=/.test(example));
+  return [
+    `${withCode(summary)}${subcommands ? `: ${subcommands}` : ''}.`,
+    usage === path ? '' : fenced('text', [usage]),
+    wrap(withCode(details), COLUMNS).join('\n'),
+    ...flagBlocks(command, path, homes),
+    hasExamples ? fenced('sh', examples) : '',
+  ].filter(Boolean);
 }
 
-/** Lists the command's own flags, and links to the groups of flags that many commands share. */
-function flagBlocks(flags: FlagSpecs, path: string): string[] {
-  const { config: _, ...keyFlags } = NODE_FLAGS;
-  const nodeGroup =
-    path === 'quorlite serve'
-      ? {
-          specs: keyFlags,
-          text: 'a flag for each [configuration key](configuration.md#node-configuration)',
-        }
-      : { specs: NODE_FLAGS, text: `the flags of ${link('quorlite serve')}` };
-  const groups = [
-    { specs: CONNECTION_FLAGS, text: 'the [connection flags](#connection-flags)' },
-    nodeGroup,
-  ].filter(({ specs }) => Object.keys(specs).every((n) => n in flags));
-  if (flags['database'] === DATABASE_FLAGS['database']) {
-    groups.unshift({ specs: DATABASE_FLAGS, text: '[`--database`](#database-flag)' });
+/** A table of flags, and links for the rest. Flags that commands share are described at the first of `homes`. */
+function flagBlocks(command: Command, path: string, homes: readonly Home[]): string[] {
+  const { flags = {}, argumentSyntax = '' } = command;
+  const rows = ownRows(flags);
+  const links: string[] = [];
+  for (const home of homes) {
+    if (home.path === path) break;
+    const shared = [...rows.keys()].filter((name) => {
+      return isDeepStrictEqual(rows.get(name), home.rows.get(name));
+    });
+    if (shared.length < 2) continue;
+    links.push(`${flagList(shared)} as in ${link(home.path)}`);
+    for (const name of shared) rows.delete(name);
   }
-  const isShared = (name: string, spec: FlagSpec): boolean =>
-    groups.some(({ specs }) => specs[name] === spec);
-  const own = Object.entries(flags).filter(([name, spec]) => !spec.hidden && !isShared(name, spec));
-  const blocks = own.length > 0 ? [markdown(flagRows(Object.fromEntries(own)))] : [];
-  const list = new Intl.ListFormat('en-GB').format(groups.map(({ text }) => text));
-  if (groups.length > 0) blocks.push(`Accepts ${list}.`);
-  return blocks;
+  const acceptsAll = (group: FlagSpecs): boolean => Object.keys(group).every((n) => n in flags);
+  const nodeFlags = Object.keys(flags).filter((name) => isFrom(NODE_FLAGS, name, flags[name]!));
+  if (acceptsAll(NODE_FLAGS)) links.push('all [node flags](#node-flags)');
+  else if (nodeFlags.length > 0)
+    links.push(`these [node flags](#node-flags): ${flagList(nodeFlags)}`);
+  if (acceptsAll(CONNECTION_FLAGS) && !argumentSyntax.includes('URL…')) {
+    links.push('the [connection flags](#connection-flags)');
+  }
+  return [
+    rows.size > 0 ? markdown([['Flag', 'Description'], ...rows.values()]) : '',
+    links.length > 0 ? `Accepts ${links.join(', and ')}.` : '',
+  ];
 }
 
-function commandTable({ commands = [] }: Command, path: string): string {
-  const rows = commands.map(({ name, summary }) => [link(`${path} ${name}`), withCode(summary)]);
-  return markdown([['Command', 'Description'], ...rows]);
+/** The rows of the visible flags that have no section of their own on the page. */
+function ownRows(flags: FlagSpecs): Map<string, Row> {
+  const groups = [CONNECTION_FLAGS, DATABASE_FLAGS, NODE_FLAGS];
+  const own = Object.entries(flags).filter(([name, spec]) => {
+    return !spec.hidden && !groups.some((group) => isFrom(group, name, spec));
+  });
+  return new Map(own.map(([name, spec]) => [name, flagRow(name, spec)]));
 }
 
-function link(path: string): string {
-  return `[\`${path}\`](#${path.replaceAll(' ', '-')})`;
+function isFrom(group: FlagSpecs, name: string, spec: FlagSpec): boolean {
+  return name in group && isDeepStrictEqual(flagRow(name, spec), flagRow(name, group[name]!));
+}
+
+function flagList(names: readonly string[]): string {
+  return names.map((name) => `\`--${name}\``).join(', ');
+}
+
+function link(path: string, text: string = path): string {
+  return `[\`${text}\`](#${path.replaceAll(' ', '-')})`;
 }
 
 function fenced(language: string, lines: readonly string[]): string {

@@ -14,7 +14,7 @@ import {
   SETTINGS,
   type SettingName,
 } from '../../../src/state-machine/settings/settings.ts';
-import { COMMON_FLAGS, type FlagSpecs } from '../../../src/tools/cli/command.ts';
+import { COMMON_FLAGS, type FlagSpec, type FlagSpecs } from '../../../src/tools/cli/command.ts';
 import { CONNECTION_FLAGS } from '../../../src/tools/cli/connection.ts';
 import { flagDescription, flagTitle } from '../../../src/tools/cli/help.ts';
 import { DOT_COMMANDS } from '../../../src/tools/cli/shell/dot-commands.ts';
@@ -31,7 +31,7 @@ import {
 
 /** Text that is already in code font, a flag, a name with an underscore or a star, or a name in camel case. */
 const FLAG_OR_IDENTIFIER =
-  /`[^`]*`|(?<![\w-])--?[a-z][a-z-]*|\b\w*_\w+(?:\.sql)?|\w+\*|\b[a-z]+[A-Z]\w+/g;
+  /`[^`]*`|(?<![\w-])--?[a-z][a-z-]*|\b(?:limits\.|backup\.)?(?:\w*_\w+(?:\.sql)?|[a-z]+[A-Z]\w+)|\w+\*/g;
 
 /** Cells of one line. */
 export type Row = readonly string[];
@@ -100,13 +100,14 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   ],
 };
 
-/** A table of flags, heading first. */
-export function flagRows(flags: FlagSpecs): Row[] {
-  const rows = Object.entries(flags).map(([name, spec]) => [
-    code(flagTitle(name, spec).trim()),
-    withCode(flagDescription(name, spec)),
-  ]);
+function flagRows(flags: FlagSpecs): Row[] {
+  const rows = Object.entries(flags).map(([name, spec]) => flagRow(name, spec));
   return [['Flag', 'Description'], ...rows];
+}
+
+/** A flag as it is typed, and its description. */
+export function flagRow(name: string, spec: FlagSpec): Row {
+  return [code(flagTitle(name, spec).trim()), withCode(flagDescription(name, spec))];
 }
 
 /** Help text with its flags and identifiers in code font. */
