@@ -4,13 +4,13 @@
 export const OPEN_READONLY = 0x1;
 /** Opens the database for reads and writes. */
 export const OPEN_READWRITE = 0x2;
-/** Accepted, but has no effect. */
+/** With a file name, creates the database if it does not exist. */
 export const OPEN_CREATE = 0x4;
-/** Accepted, but has no effect. */
+/** Interprets the file name as a URI. */
 export const OPEN_URI = 0x40;
 /** Accepted, but has no effect. */
 export const OPEN_FULLMUTEX = 0x10000;
-/** Accepted, but has no effect. */
+/** With a file name, uses SQLite's shared cache. */
 export const OPEN_SHAREDCACHE = 0x20000;
 /** Accepted, but has no effect. */
 export const OPEN_PRIVATECACHE = 0x40000;
