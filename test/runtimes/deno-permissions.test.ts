@@ -74,7 +74,8 @@ describe.skipIf(runtime.missing !== '')(`Deno ${runtime.missing}`, () => {
     await expect(run(['-E', '-R', '-N', '-W=.quorlite', 'main.ts'])).rejects.toThrow(
       /Deno does not allow write access to .*: run it with -W=\S+app\.db,\S+app\.db-quorlite/,
     );
-    const { code } = blocks.find((block) => block.code.includes('-W=.,/tmp'))!;
+    const guide = fencedBlocks('docs/guides/drop-in/projects.md');
+    const { code } = guide.find((block) => block.code.includes('-W=.,/tmp'))!;
     const flags = code.trim().replace('/tmp', tmpdir()).split(' ').slice(2);
     expect((await run(flags)).stdout).toBe('2\n');
   }, 120_000);

@@ -41,6 +41,8 @@ function together(...commands: string[]): string[] {
   ];
 }
 
+const GUIDE = 'guides/drop-in/projects';
+
 function sample(page: string, text: string): string {
   return fencedBlocks(`docs/${page}.md`).find(({ code }) => code.includes(text))!.code;
 }
@@ -67,9 +69,9 @@ export function testExistingProjects(scratch: () => string, tarball: () => strin
     async () => {
       const folder = project('bun workspace', {
         'package.json': '{ "workspaces": ["server"] }',
-        'bunfig.toml': /\[run\].*/s.exec(sample('guides/bun', 'preload ='))![0],
+        'bunfig.toml': /\[run\].*/s.exec(sample(GUIDE, 'preload ='))![0],
         'server/package.json': '{ "name": "server", "scripts": { "migrate": "node check.mjs" } }',
-        'server/bunfig.toml': sample('guides/bun', 'preload ='),
+        'server/bunfig.toml': sample(GUIDE, 'preload ='),
         'server/.env': 'QUORLITE_REPLICATED_FILES=app.db',
         'server/app.mjs': WRITE,
         'server/check.mjs': CHECK,
@@ -117,7 +119,7 @@ export function testExistingProjects(scratch: () => string, tarball: () => strin
       writeFileSync(`${installed}.witness`, '');
       await shell(
         folder,
-        sample('guides/deno', 'NODE_OPTIONS').replace('third_party', 'node_modules'),
+        sample(GUIDE, 'NODE_OPTIONS').replace('third_party', 'node_modules'),
         ...together(
           'deno task start',
           'deno test -A --no-check',
@@ -147,7 +149,7 @@ export function testExistingProjects(scratch: () => string, tarball: () => strin
         }),
         'app.mjs': write('of_task'),
         'tool.mjs': write('of_tool'),
-        'serve.js': sample('guides/deno', '// serve.js'),
+        'serve.js': sample(GUIDE, '// serve.js'),
         'main.ts': `${write('of_server')} setTimeout(Deno.exit); export default { fetch: () => new Response() };`,
         'app.test.ts': `import { DatabaseSync } from 'node:sqlite';
           Deno.test('it writes', () => new DatabaseSync('app.db').exec('CREATE TABLE of_test (a)'));`,
@@ -156,7 +158,7 @@ export function testExistingProjects(scratch: () => string, tarball: () => strin
         folder,
         'deno install',
         sample('installation', 'tar -xzf'),
-        sample('guides/deno', 'NODE_OPTIONS'),
+        sample(GUIDE, 'NODE_OPTIONS'),
         ...together('deno task start', 'deno test -A', 'deno run -A tool.mjs'),
         'deno serve -A --host 127.0.0.1 --port 0 serve.js',
         'deno run -A third_party/quorlite/dist/node/quorlite.js export all.sql --data-dir .quorlite --database app.db',

@@ -146,7 +146,8 @@ const COUNT = `import Database from 'quorlite/bun-sqlite';
   db.close();`;
 
 function shellSample(start: string): string {
-  return fencedBlocks(GUIDE).find(({ code }) => code.startsWith(start))!.code;
+  const blocks = fencedBlocks('docs/guides/drop-in/projects.md');
+  return blocks.find(({ code }) => code.startsWith(start))!.code;
 }
 
 test("the guide's command starts over with a driver's own node", async () => {
