@@ -61,5 +61,6 @@ for (const signal of ['SIGINT', 'SIGTERM']) {
     stopping.abort();
     await job;
     await node.shutdown();
+    server.closeAllConnections();
   });
 }

@@ -48,6 +48,10 @@ function serving(url: string): Promise<unknown> {
   return eventually(() => json(url).catch(() => null));
 }
 
+async function orderUntilRefused(url: string): Promise<void> {
+  while (await json(`${url}/ada`, 'POST').catch(() => null));
+}
+
 test('three instances take and ship orders, also while one is down', async () => {
   const urls = await writeService();
   const instances = IDS.map(start);
@@ -61,10 +65,18 @@ test('three instances take and ship orders, also while one is down', async () =>
   const shipped = { id: expect.any(Number), customer: 'ada', status: 'shipped' };
   await expect.poll(() => json(third)).toEqual(Array(7).fill(shipped));
 
+  // Keep-alive connections that stay busy do not prevent the stop.
+  const exited = once(instances[0]!, 'exit');
+  const load = together(2, () => orderUntilRefused(first));
+  await json(`${first}/ada`, 'POST');
   instances[0]!.kill('SIGTERM');
-  expect(await once(instances[0]!, 'exit')).toEqual([0, null]);
-  await together(2, (i) => json(`${urls[1 + i]}/ada`, 'POST'));
+  expect(await exited).toEqual([0, null]);
+  await load;
+  await together(2, (i) => json(`${urls[1 + i]}/eve`, 'POST'));
   start(1);
   await serving(first);
-  await expect.poll(() => json(first)).toEqual(Array(9).fill(shipped));
+  await expect
+    .poll(() => json(first))
+    .not.toContainEqual(expect.objectContaining({ status: 'new' }));
+  expect(await json(first)).toContainEqual({ ...shipped, customer: 'eve' });
 });

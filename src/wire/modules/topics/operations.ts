@@ -49,7 +49,9 @@ export interface TopicNotice extends EncodingOptions {
 
 /** Throws `BAD_REQUEST`. */
 export function publishCall({ topic, notify, encoding, ...rest }: TopicNotice): ModuleCall {
-  for (const name in rest) throw badRequest(`an event has no field ${name}`);
+  for (const name in rest) {
+    throw badRequest(`an event has no field ${name}; its fields are topic, notify and encoding`);
+  }
   const event = writeContent(notify, 'an event', encoding);
   return { operation: PUBLISH, params: [topic, event] };
 }
