@@ -111,7 +111,7 @@ function applications() {
   const directory = 'test/campaigns/applications';
   return readdirSync(directory)
     .filter((name) => existsSync(`${directory}/${name}/package.json`))
-    .map((name) => ({ part: name, args: vitest(directory, `--testNamePattern=^'?${name} with`) }));
+    .map((name) => ({ part: name, args: vitest(directory, `--testNamePattern=^'?${name}'? `) }));
 }
 
 function workersFrameworks() {
