@@ -59,7 +59,7 @@ jobs:
           package-manager-cache: false
       - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
-          deno-version: 2.9.11
+          deno-version: 2.9.9
       - run: npm ci --ignore-scripts
       - id: release
         run: npm run release -- --check
@@ -135,7 +135,7 @@ jobs:
           package-manager-cache: false
       - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
         with:
-          deno-version: 2.9.11
+          deno-version: 2.9.9
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: package
