@@ -155,7 +155,7 @@ async function expectToLeave(
   titles: readonly string[],
 ): Promise<void> {
   for (const path of files) {
-    const { code, stdout, stderr } = await run(['file', 'release', path]);
+    const { code, stdout, stderr } = await run(['file', 'release', '--offline', path]);
     expect(code, stderr).toBe(0);
     expect(stdout).toContain('is now an ordinary SQLite file');
   }

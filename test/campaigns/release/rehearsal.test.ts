@@ -271,6 +271,8 @@ withEachNpm('a release with npm %s', { timeout: 900_000 }, (npm) => {
       appendFileSync(join(directory, 'pnpm-workspace.yaml'), `\n${block!.code}\n`);
     }
     await network.run(`${manager} install`, directory);
-    expect(await network.run(`${runtime} app.js; ${runtime} app.js`, directory)).toBe('1\n2\n');
+    const twice = `${runtime} app.js; ${runtime} app.js`;
+    const env = { QUORLITE_REPLICATED_FILES: 'app.db' };
+    expect(await network.run(twice, directory, env)).toBe('1\n2\n');
   });
 });
