@@ -9,7 +9,6 @@ import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { lineOf } from './cli.ts';
 import { works } from './small-disk.ts';
-import { ROOT } from './source.ts';
 import { cacheEntry } from './user-cache.ts';
 
 /** Whether the moto tests are skipped. Always false in CI. */
@@ -57,7 +56,8 @@ export async function pythonEnvironment(
   requirements: string = REQUIREMENTS,
   options: readonly string[] = [],
 ): Promise<NodeJS.ProcessEnv> {
-  const { stdout } = await promisify(execFile)('python3', ['-c', DESCRIBE], { cwd: ROOT });
+  const cwd = dirname(requirements);
+  const { stdout } = await promisify(execFile)('python3', ['-c', DESCRIBE], { cwd });
   const [python, version] = JSON.parse(stdout) as [string, string];
   const folder = cacheEntry('python', [version, readFileSync(requirements, 'utf8'), ...options]);
   if (!existsSync(folder)) {

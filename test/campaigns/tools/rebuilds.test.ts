@@ -11,7 +11,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { buildGo, NO_GO } from '../../support/go.ts';
 import { INSTALL_MS, NO_PYTHON } from '../../support/moto.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
-import { installPythonPackages, python, sampleNamed } from './recipes.ts';
+import { python, sampleNamed } from './recipes.ts';
 
 const HERE = import.meta.dirname;
 const MODULES = join(HERE, 'node_modules');
@@ -78,8 +78,6 @@ async function expectChildrenKept(tool: Tool): Promise<void> {
   await db.execute('DELETE FROM parents');
   expect(await children()).toEqual([]);
 }
-
-installPythonPackages();
 
 describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => {
   const script = () => [[process.execPath, 'migrate.mjs']];

@@ -2,11 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { NO_GO } from '../../support/go.ts';
 import { INSTALL_MS, NO_PYTHON } from '../../support/moto.ts';
-import { installPythonPackages, python, runRecipe } from './recipes.ts';
+import { python, runRecipe } from './recipes.ts';
 
 const PYTHON_NOTE = NO_PYTHON ? ' (needs Python 3 with pip)' : '';
-
-installPythonPackages();
 
 describe('recipes', { timeout: INSTALL_MS }, () => {
   test('better-auth', async () => {

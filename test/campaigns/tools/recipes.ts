@@ -3,11 +3,11 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { beforeAll, expect, onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { type Block, fencedBlocks } from '../../support/doc-blocks.ts';
 import { isShell, outputMismatch } from '../../support/expected-output.ts';
-import { NO_PYTHON, pythonEnvironment } from '../../support/moto.ts';
+import { pythonEnvironment } from '../../support/moto.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
 
@@ -37,11 +37,6 @@ function blocksUnder(heading: string): Block[] {
 /** The sample whose first line is the file name `name`. */
 export function sampleNamed(name: string): string {
   return fencedBlocks(PAGE).find(({ code }) => FILE_NAME.exec(code)?.[1] === name)!.code;
-}
-
-/** Installs the Python packages before a file's tests, because pip may have to compile `libsql-experimental`. */
-export function installPythonPackages(): void {
-  if (!NO_PYTHON) beforeAll(async () => void (await python()), 60 * 60_000);
 }
 
 /** The environment in which `python3` finds the packages of requirements.txt. */
@@ -90,7 +85,7 @@ export async function runRecipe(heading: string, tools: NodeJS.ProcessEnv = {}):
   const path = [
     goPrograms,
     ...(tools['PYTHONPATH'] ? [join(tools['PYTHONPATH'], 'bin')] : []),
-    process.env['PATH'],
+    tools['PATH'] ?? process.env['PATH'],
   ];
   const env = {
     ...tools,
