@@ -137,6 +137,15 @@ export class Proposals {
     return this.#pending.count;
   }
 
+  /** How many of them this leader has created itself, such as ticks. No limit refuses those. */
+  countOwnCommands(): number {
+    let count = 0;
+    for (let write = this.#pending.head; write; write = write.next) {
+      if (write.deadline === Infinity && write.origin === 0 && write.own === null) count++;
+    }
+    return count;
+  }
+
   /** Whether `flush` would now propose a batch. */
   get canPropose(): boolean {
     if (!this.#isLeader || this.#isPaused || this.queues.isEmpty) return false;

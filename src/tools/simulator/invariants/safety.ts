@@ -6,7 +6,6 @@
 import type { Node } from '../../../node/node.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import { stagedCommit } from '../../../state-machine/pages/staged.ts';
-import { reserveOf } from '../../../util/shares.ts';
 import type { LogIndex, Term } from '../../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
@@ -188,14 +187,11 @@ function summaryOf(main: StateMachine): Pick<Applied, 'hash' | 'databases' | 'pa
   };
 }
 
-/**
- * Transaction steps may fill twice the limit on writes. Above that are the reserve of other databases, and the leader's own
- * commands, which are never refused. Reads wait in two queues.
- */
+/** Transaction steps have a separate quota of the same size as writes. Reads wait in two queues. */
 function overflow({ replica: { proposals, reads }, options: { limits } }: Node): string | null {
-  const withSteps = 2 * limits.maxPendingWrites;
-  if (proposals.pending > withSteps + reserveOf(withSteps))
-    return `keeps ${proposals.pending} writes waiting, with maxPendingWrites ${limits.maxPendingWrites}`;
+  const writes = proposals.pending - proposals.countOwnCommands();
+  if (writes > 2 * limits.maxPendingWrites)
+    return `keeps ${writes} writes waiting, with maxPendingWrites ${limits.maxPendingWrites}`;
   if (reads.pending > 2 * limits.maxPendingReads)
     return `keeps ${reads.pending} reads waiting, with maxPendingReads ${limits.maxPendingReads}`;
   return null;
