@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { symlinkSync } from 'node:fs';
+import { Agent, request } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { samples } from '../../support/doc-samples.ts';
@@ -48,8 +49,18 @@ function serving(url: string): Promise<unknown> {
   return eventually(() => json(url).catch(() => null));
 }
 
+/** Keeps one connection busy. `fetch` would open another one, which a closing server refuses. */
 async function orderUntilRefused(url: string): Promise<void> {
-  while (await json(`${url}/ada`, 'POST').catch(() => null));
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  try {
+    for (;;) {
+      const sent = request(`${url}/ada`, { method: 'POST', agent }).end();
+      const [response] = await once(sent, 'response');
+      await once(response.resume(), 'end');
+    }
+  } catch {
+    agent.destroy();
+  }
 }
 
 test('three instances take and ship orders, also while one is down', async () => {
