@@ -8,7 +8,7 @@ import type { StateMachine } from '../../../state-machine/contract.ts';
 import { stagedCommit } from '../../../state-machine/pages/staged.ts';
 import type { LogIndex, Term } from '../../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { Machine } from '../cluster/machine.ts';
+import { type Machine, thisRelease } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
 import { clockJump } from '../faults/clocks.ts';
 import { WALL_MS } from '../virtual/world.ts';
@@ -47,6 +47,8 @@ export interface DatedEntry extends Pick<Applied, 'term' | 'wall' | 'elapsed'> {
 interface Progress {
   readonly machine: Machine;
   readonly inside: Node;
+  /** The nodes of other releases do not count their own commands, so their queues are not checked. */
+  readonly isThisRelease: boolean;
   term: Term;
   commit: LogIndex;
   applied: LogIndex;
@@ -65,7 +67,9 @@ export class Invariants {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     cluster.onOpened((machine, { inside }) => {
-      const seen = { machine, inside, term: 0, commit: 0, applied: 0, installing: false };
+      const isThisRelease = machine.release === thisRelease;
+      const start = { term: 0, commit: 0, applied: 0, installing: false };
+      const seen = { machine, inside, isThisRelease, ...start };
       this.#seen.set(machine, seen);
       // One event may apply many entries. The check must not throw here, which would look like a
       // node failure.
@@ -96,7 +100,7 @@ export class Invariants {
 
   #check(seen: Progress): void {
     if (seen.machine.node?.inside !== seen.inside || seen.inside.replica.stopped) return;
-    const broken = this.#progress(seen) ?? this.#leadership(seen) ?? overflow(seen.inside);
+    const broken = this.#progress(seen) ?? this.#leadership(seen) ?? overflow(seen);
     if (broken === null) return;
     const cluster = this.#cluster;
     cluster.run.fail(new Violation(`node ${seen.machine.id} ${broken}${cluster.describe()}`));
@@ -188,7 +192,10 @@ function summaryOf(main: StateMachine): Pick<Applied, 'hash' | 'databases' | 'pa
 }
 
 /** Transaction steps have a separate quota of the same size as writes. Reads wait in two queues. */
-function overflow({ replica: { proposals, reads }, options: { limits } }: Node): string | null {
+function overflow({ inside, isThisRelease }: Progress): string | null {
+  if (!isThisRelease) return null;
+  const { proposals, reads } = inside.replica;
+  const { limits } = inside.options;
   const writes = proposals.pending - proposals.countOwnCommands();
   if (writes > 2 * limits.maxPendingWrites)
     return `keeps ${writes} writes waiting, with maxPendingWrites ${limits.maxPendingWrites}`;
