@@ -1,7 +1,7 @@
 /**
- * SQLite 3.55 can roll back a whole transaction at `SQLITE_TOOBIG`, and the originals' versions keep it open. A program that
- * catches the error would commit its remaining statements one by one. Its writes therefore fail until it has ended the
- * transaction, begun another, or asked whether one is open. The same holds after a `RollbackRefusal`.
+ * Some failures roll back a whole transaction that the originals would keep open. A program that catches the error, or gets
+ * none, would commit its remaining statements one by one. They therefore fail until it has ended the transaction, begun
+ * another, or asked whether one is open.
  */
 
 import { SQLITE } from '../../../wasm/sqlite/codes.ts';
@@ -11,32 +11,55 @@ import { SqliteFailure } from './engine/errors.ts';
 /** The driver's own refusal of a write, for which it has rolled back the whole transaction. */
 export class RollbackRefusal extends SqliteFailure {}
 
+const CAUSES = {
+  /** SQLite 3.55 does that itself. */
+  tooBig: ['SQLITE_TOOBIG', 'repeat the transaction without the oversized value'],
+  refusal: ['a refused write', 'repeat the transaction without that write'],
+  /** The statement that needed the page may have succeeded, or may belong to another cursor. */
+  lostPage: ['an expired snapshot or a disk error', 'repeat the transaction'],
+} as const;
+
 export class AbortedTransaction {
-  /** Whether the program still takes a transaction for open that SQLite has rolled back. */
-  isUnnoticed = false;
-  #isRefused = false;
+  #cause: keyof typeof CAUSES | null = null;
+
+  /** Whether the program still takes a transaction for open that has been rolled back. */
+  get isUnnoticed(): boolean {
+    return this.#cause !== null;
+  }
+
+  /** Called when the program learns that no transaction is open. */
+  notice(): void {
+    this.#cause = null;
+  }
 
   /** Follows the error of a write that has ended its transaction. */
   endedBy(error: unknown): void {
-    this.#isRefused = error instanceof RollbackRefusal;
-    this.isUnnoticed =
-      this.#isRefused || (error instanceof SqliteFailure && error.code === SQLITE.TOOBIG);
+    if (error instanceof RollbackRefusal) this.#cause = 'refusal';
+    else if (error instanceof SqliteFailure && error.code === SQLITE.TOOBIG) this.#cause = 'tooBig';
+  }
+
+  /** Follows the rollback of a transaction whose pages could not be read or stored. */
+  endedByLostPage(): void {
+    this.#cause = 'lostPage';
+  }
+
+  /** The program may not have seen an error yet, so its reads fail too: they would lack its writes. */
+  refuseAfterLostPage(): void {
+    if (this.#cause === 'lostPage') throw refusalAfter(this.#cause);
   }
 
   /** Precedes a statement. Returns false for the ROLLBACK of that transaction, which has nothing left to do. */
   admits(kind: Kind): boolean {
-    if (!this.isUnnoticed) return true;
-    if (kind === 'write' || kind === 'local' || kind === 'savepoint') {
-      const [cause, culprit] = this.#isRefused
-        ? ['a refused write', 'that write']
-        : ['SQLITE_TOOBIG', 'the oversized value'];
-      throw new SqliteFailure(
-        'SQLITE_ABORT_ROLLBACK',
-        `${cause} has rolled back the whole transaction, so this statement was not applied: run ROLLBACK, and repeat the transaction without ${culprit}`,
-        { outcome: 'not-applied' },
-      );
-    }
-    if (kind === 'begin' || kind === 'commit' || kind === 'rollback') this.isUnnoticed = false;
+    const cause = this.#cause;
+    if (cause === null) return true;
+    if (kind === 'write' || kind === 'local' || kind === 'savepoint') throw refusalAfter(cause);
+    if (kind === 'begin' || kind === 'commit' || kind === 'rollback') this.notice();
     return kind !== 'rollback';
   }
+}
+
+function refusalAfter(cause: keyof typeof CAUSES): SqliteFailure {
+  const [what, remedy] = CAUSES[cause];
+  const message = `${what} has rolled back the whole transaction, so this statement was not applied: run ROLLBACK, and ${remedy}`;
+  return new SqliteFailure('SQLITE_ABORT_ROLLBACK', message, { outcome: 'not-applied' });
 }

@@ -119,7 +119,7 @@ export class DriverConnection implements Connection, StatementOwner {
 
   #replicate(commitsPages: boolean): Replicator {
     const { locksReads, wallMs } = this.#host;
-    const options = { commitsPages, locksReads: locksReads(), wallMs };
+    const options = { commitsPages, locksReads: locksReads(), wallMs, aborted: this.aborted };
     return (this.replicator = new Replicator(this.local, this.compiler, options));
   }
 
@@ -159,7 +159,7 @@ export class DriverConnection implements Connection, StatementOwner {
   }
 
   reportTransaction(): boolean {
-    this.aborted.isUnnoticed = false;
+    this.aborted.notice();
     return this.inTransaction;
   }
 
@@ -202,7 +202,8 @@ export class DriverConnection implements Connection, StatementOwner {
     // Another process may have changed the schema.
     let isFresh = false;
     try {
-      replicator.settle();
+      // A transaction that has not read yet continues on a current snapshot, even if its first one has expired.
+      if (replicator.transaction === null) replicator.settle();
       yield* replicator.read();
       isFresh = true;
       return compile();
@@ -354,7 +355,7 @@ export class DriverConnection implements Connection, StatementOwner {
       if (isOwn) this.exec('COMMIT');
       return result;
     } catch (error) {
-      if (isOwn && this.inTransaction) this.exec('ROLLBACK');
+      if (isOwn && this.reportTransaction()) this.exec('ROLLBACK');
       throw asFailure(error);
     }
   }

@@ -30,7 +30,7 @@ export interface Connection {
   readonly isMemory: boolean;
   readonly isReadOnly: boolean;
   readonly inTransaction: boolean;
-  /** Whether writes fail because `SQLITE_TOOBIG` has rolled back a transaction that the application takes for open. */
+  /** Whether writes fail because a transaction that the application takes for open has been rolled back. */
   readonly isAborted: boolean;
   /** `inTransaction` for the application, which then knows of such a rollback. */
   reportTransaction(): boolean;

@@ -263,9 +263,71 @@ describe.each([
         codeName: 'SQLITE_ABORT',
         outcome: 'not-applied',
       });
-      expect(db.connection.inTransaction).toBe(false);
+      expect(db.connection.reportTransaction()).toBe(false);
       await db.exec('INSERT INTO t (v) SELECT length(v) FROM other');
       expect(await stored()).toEqual([100_000]);
+    });
+
+    describe('whose snapshot expires never continues outside the transaction', () => {
+      const ABORTED = { codeName: 'SQLITE_ABORT_ROLLBACK', outcome: 'not-applied' };
+
+      async function expectAborted() {
+        for (const sql of ['INSERT INTO t (v) VALUES (2)', 'SELECT * FROM t', 'SAVEPOINT s'])
+          await expect(db.all(sql)).rejects.toMatchObject(ABORTED);
+        await db.exec('ROLLBACK; INSERT INTO t (v) VALUES (3)');
+        expect(await stored()).toEqual([3]);
+      }
+
+      beforeEach(async () => {
+        await node.client.execute('INSERT INTO other VALUES (1), (2), (zeroblob(100000))');
+      });
+
+      test('while its first statement is compiled', async () => {
+        await db.exec('VACUUM; BEGIN');
+        file.expire();
+        await db.exec('INSERT INTO t (v) VALUES (1)');
+        expect(await stored()).toEqual([]);
+        await db.exec('COMMIT');
+        expect(await stored()).toEqual([1]);
+      });
+
+      test('after an error that the program ignores', async () => {
+        await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+        file.expire();
+        await expect(db.all('SELECT * FROM other')).rejects.toThrow();
+        await expectAborted();
+      });
+
+      test('after a statement that reports the error as a row', async () => {
+        await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+        file.expire();
+        await db.all('PRAGMA integrity_check').catch(() => {});
+        await expectAborted();
+      });
+
+      test.each(['INSERT INTO t (v) VALUES (1)', 'ALTER TABLE t DROP COLUMN w'])(
+        'under an open cursor, before %s',
+        async (sql) => {
+          await node.client.execute('ALTER TABLE t ADD COLUMN w');
+          await db.exec('BEGIN');
+          const cursor = (await db.connection.prepareAsync('SELECT * FROM other')).statement!;
+          await cursor.startAsync([]);
+          await node.client.execute('INSERT INTO other VALUES (4)');
+          file.expire();
+          await expect(db.all(sql)).rejects.toMatchObject(ABORTED);
+          cursor.finalize();
+          await expectAborted();
+          expect(await stored('SELECT w FROM t')).toEqual([null]);
+        },
+      );
+
+      test('and its COMMIT fails', async () => {
+        await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+        file.expire();
+        await expect(db.all('SELECT * FROM other')).rejects.toThrow();
+        await expect(db.exec('COMMIT')).rejects.toThrow('no transaction is active');
+        expect(await db.all('SELECT * FROM t')).toEqual([]);
+      });
     });
 
     test('with QUORLITE_BEGIN=immediate takes the lock before it reads', async () => {

@@ -8,6 +8,7 @@ import { CommandEntropy } from '../../state-machine/database/entropy.ts';
 import { amendError, asQuorliteError } from '../../util/error.ts';
 import { Setting } from '../../wire/connection-log.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import type { AbortedTransaction } from './aborted-transaction.ts';
 import type { Snapshot } from './cluster-file.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
@@ -60,6 +61,7 @@ export interface ReplicatorOptions {
   readonly commitsPages: boolean;
   /** Whether a deferred transaction takes the locks before its first read. */
   readonly locksReads: boolean;
+  readonly aborted: AbortedTransaction;
   wallMs(): number;
 }
 
@@ -220,6 +222,7 @@ export class Replicator implements TransactionOwner {
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
   open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
     this.#cursors.add(cursor);
+    this.#options.aborted.refuseAfterLostPage();
     for (const file of this.files) IndexMarks.of(this, file).refuseWrongIndexes(compiled);
     for (const { currentUpTo, pinned } of this.files)
       currentUpTo.set(cursor, this.transaction === null ? pinned!.index : null);
@@ -263,6 +266,7 @@ export class Replicator implements TransactionOwner {
 
   /** Runs any statement but a read to its end. */
   *run(source: Source, values: readonly BoundValue[]): Task<SqlValue[][]> {
+    this.#options.aborted.refuseAfterLostPage();
     const compiled = source();
     const { kind, facts, statement } = compiled;
     const { transaction } = this;
@@ -391,6 +395,7 @@ export class Replicator implements TransactionOwner {
       return this.#runRecorded(compiled, values);
     } finally {
       if (this.local.isAutocommit || this.#hasFailed) this.#end();
+      if (compiled.kind === 'rollback') this.#options.aborted.notice();
     }
   }
 
@@ -546,6 +551,7 @@ export class Replicator implements TransactionOwner {
       throw error;
     } finally {
       this.#end();
+      this.#options.aborted.notice();
     }
   }
 
@@ -603,6 +609,8 @@ export class Replicator implements TransactionOwner {
       if (isPinned || transaction?.canReplay === false)
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       if (file.pinned !== null) this.drainCursors();
+      // A cursor that fails ends the transaction.
+      if (transaction !== null) this.#options.aborted.refuseAfterLostPage();
       if (transaction !== null && !this.#replay(transaction, file, next))
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       this.#hold(file, next);
@@ -650,6 +658,8 @@ export class Replicator implements TransactionOwner {
   /** Closes the transaction after its commit, or rolls it back. */
   #end(): void {
     const { local, transaction } = this;
+    if (transaction !== null && !this.isImplicit && this.#hasFailed)
+      this.#options.aborted.endedByLostPage();
     try {
       // Cursors continue only on pages that the cluster has.
       const isLost = (file: ConnectedFile): boolean =>

@@ -76,7 +76,7 @@ export class Application {
     try {
       await body();
     } catch (error) {
-      if (this.connection.inTransaction) await this.all('ROLLBACK');
+      if (this.connection.reportTransaction()) await this.all('ROLLBACK');
       throw error instanceof QuorliteError ? amendError(error, { outcome: 'not-applied' }) : error;
     }
     await this.all('COMMIT');
@@ -89,6 +89,8 @@ function asClientError(sql: string, error: unknown): unknown {
   if (isClusterError(cause)) return amendError(cause, { outcome });
   if (codeName === 'SQLITE_BUSY_SNAPSHOT')
     return new QuorliteError('CONFLICT', message, { outcome });
+  if (codeName === 'SQLITE_ABORT_ROLLBACK')
+    return new QuorliteError('SNAPSHOT_TOO_OLD', message, { outcome });
   if (codeName.startsWith('SQLITE_CONSTRAINT'))
     return new QuorliteError('SQL_CONSTRAINT', message, { outcome });
   return new Violation(`no fault explains ${codeName} for ${sql}: ${message}`, { cause: error });

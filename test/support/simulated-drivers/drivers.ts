@@ -152,6 +152,10 @@ function create(context: WorkloadContext): WorkloadRun {
             : await run(program, Sql.drawStatement(random, carried)),
         );
         if (isUndone) steps.push(await run(program, 'ROLLBACK TO s'));
+        demand(
+          app.connection.inTransaction || app.connection.isAborted,
+          `transaction ${txn} ended`,
+        );
         await context.sleep(random.below(12));
       }
       steps.push(await run(program, Sql.append(txn, txn)));

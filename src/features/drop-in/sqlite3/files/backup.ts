@@ -112,6 +112,7 @@ export class Backup extends BaseEmitter {
 
   async #write(connection: Connection): Promise<void> {
     // With a snapshot already open, `FileBackup` does not block for one.
+    const isOwn = !connection.inTransaction;
     await connection.execAsync('SAVEPOINT backup');
     let file: FileBackup | undefined;
     try {
@@ -120,7 +121,9 @@ export class Backup extends BaseEmitter {
       while (file.copy(PAGES_PER_TURN).remainingPages > 0) await setImmediate();
     } finally {
       file?.close();
-      if (connection.inTransaction) await connection.execAsync('RELEASE backup');
+      // Only the program may take note of the rollback of its own transaction.
+      const isOpen = isOwn ? connection.reportTransaction() : connection.inTransaction;
+      if (isOpen) await connection.execAsync('RELEASE backup');
     }
   }
 
