@@ -24,10 +24,10 @@ export const next: Application = {
   name: 'next',
   databases: 'notes.db',
   download: () =>
-    project.build({
-      'next.config.js': `export default ${project.config};`,
-      'app/notes/route.js': ROUTE,
-    }),
+    project.build(
+      { 'next.config.js': `export default ${project.config};`, 'app/notes/route.js': ROUTE },
+      { QUORLITE_REPLICATED_FILES: 'notes.db' },
+    ),
   start: project.start,
   readyPath: '/notes',
   sharing: {},
