@@ -30,6 +30,7 @@ const LOCKED = ['test/compat/orms/drizzle-1', 'test/compat/edge'];
 /** Parts of the paths of test files. */
 const SAMPLE_TESTS = [
   'guide.test.ts',
+  'guide.long.test.ts',
   'test/integration/docs/snippets',
   'test/compat/package/examples',
   'test/runtimes/browser-esbuild',

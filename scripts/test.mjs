@@ -71,6 +71,7 @@ const TIERS = {
       'bundle sizes': ['scripts/sizes.mjs'],
     },
   },
+  long: { packages: [...INTEGRATION_PACKAGES, ...COMPAT_PACKAGES] },
   platforms: { packages: ['test/platforms'] },
 };
 /** Together, these tiers hold every test that the runtime support table is generated from. */

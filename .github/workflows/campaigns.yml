@@ -24,6 +24,7 @@ jobs:
           - applications
           - mutants
           - workers-tests
+          - long
           - more-seeds
           - newest-packages
     name: ${{ matrix.names }}

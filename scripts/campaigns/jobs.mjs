@@ -10,6 +10,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { COMPAT_PACKAGES, INTEGRATION_PACKAGES } from '../test-packages.mjs';
+import { listTestFiles, tierOf } from '../tests/files.mjs';
 import { RESULTS } from './results.mjs';
 import { readTestSources, seededFiles, testsAsInCi } from './seeded-tests.mjs';
 import { REPORTER_FLAGS } from './skips-reporter.mjs';
@@ -27,6 +28,16 @@ export function listJobs(options) {
 
 /** Long jobs come first, so that none runs alone at the end. */
 function campaigns({ minutes, seeds }) {
+  const withSeeds = {
+    env: { CAMPAIGN_SEEDS: seeds },
+    label: `--seeds ${seeds}`,
+    packages: [
+      ...INTEGRATION_PACKAGES,
+      ...COMPAT_PACKAGES,
+      'test/compat/orms/oldest',
+      'test/compat/bindings/oldest',
+    ],
+  };
   return {
     endurance: { ...timed('30', 'scripts/soak.mjs', '--endurance'), packages: [RUNTIMES] },
     traffic: { args: ['scripts/traffic.mjs'], docs: 'none' },
@@ -54,17 +65,8 @@ function campaigns({ minutes, seeds }) {
     },
     applications: { parts: applications(), packages: COMPAT_PACKAGES, docs: 'none' },
     mutants: { parts: mutantFields(), docs: 'none' },
-    'more-seeds': {
-      parts: seededFiles(readTestSources()).map(seededFile),
-      env: { CAMPAIGN_SEEDS: seeds },
-      label: `--seeds ${seeds}`,
-      packages: [
-        ...INTEGRATION_PACKAGES,
-        ...COMPAT_PACKAGES,
-        'test/compat/orms/oldest',
-        'test/compat/bindings/oldest',
-      ],
-    },
+    long: { ...withSeeds, parts: longFiles() },
+    'more-seeds': { ...withSeeds, parts: seededFiles(readTestSources()).map(seededFile) },
     // Samples have fixed ports, and more-seeds runs the same ones.
     'newest-packages': {
       args: ['scripts/newest-packages.mjs'],
@@ -129,6 +131,15 @@ function mutantFields() {
     const journal = `${RESULTS}/mutants/${part}.kills.json`;
     return { part, args: ['scripts/proof.mjs', '--jobs=1', '--field', part, '--journal', journal] };
   });
+}
+
+function longFiles() {
+  return listTestFiles()
+    .filter((path) => tierOf(path) === 'long')
+    .map((path) => ({
+      part: path.replace(/\.long\.test\.ts$/, ''),
+      args: vitest(path, '--testTimeout=900000'),
+    }));
 }
 
 function seededFile({ path, isIndirect }) {

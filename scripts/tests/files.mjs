@@ -1,8 +1,8 @@
 /** Finds the test files, and derives from a file's path how it runs. */
 import { readdirSync } from 'node:fs';
 
-/** The suffixes of the integration tier. CONTRIBUTING.md explains them. */
-const SUFFIX = /\.(slow|background)\.test\.ts$/;
+/** CONTRIBUTING.md explains the suffixes. */
+const SUFFIX = /\.(slow|background|long)\.test\.ts$/;
 const TIER_DIRECTORY = /^test\/(core|integration|runtimes|compat|platforms|campaigns)\//;
 
 export const CI_TIERS = ['core', 'integration', 'runtimes', 'compat'];
@@ -27,13 +27,14 @@ function suffixOf(path) {
 
 /** Returns undefined if the path names no tier, or if its directory and its suffix name different ones. */
 export function tierOf(path) {
+  if (suffixOf(path) === 'long') return 'long';
   const hasSuffix = suffixOf(path) !== undefined;
   if (/^(src|wasm)\//.test(path)) return hasSuffix ? 'integration' : 'core';
   const tier = TIER_DIRECTORY.exec(path)?.[1];
   return hasSuffix && tier !== 'integration' ? undefined : tier;
 }
 
-/** Each queue is one run of Vitest. The platforms tier shares the last one. */
+/** Each queue is one run of Vitest. The tiers outside CI share the last one. */
 export function queueOf(path) {
   if (suffixOf(path) === 'background') return 'background';
   const tier = tierOf(path);

@@ -4,7 +4,7 @@
  */
 export const WITH_INAPPLICABLE_TESTS = [
   // They run suites on an engine, store or cache that lacks some capabilities.
-  'test/integration/engines/state-machine.background.test.ts',
+  'test/integration/engines/state-machine.long.test.ts',
   'test/integration/live/parking.test.ts',
   'test/integration/simulator/cache-lru.background.test.ts',
   'wasm/page-store/memory.test.ts',

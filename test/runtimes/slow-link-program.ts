@@ -1,4 +1,4 @@
-/** The client's side of `slow-link.test.ts`. It runs on every runtime. */
+/** The client's side of `slow-link.long.test.ts`. It runs on every runtime. */
 import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/runtime/connect.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Keeps repetitions out of CI. The campaign `more-seeds` sets `CAMPAIGN_SEEDS` and reruns every test
- * file that imports this module, directly or through a helper.
+ * Keeps repetitions out of short runs, such as CI's. The campaigns `more-seeds` and `long` set `CAMPAIGN_SEEDS`,
+ * and run every test file that imports this module, directly or through a helper.
  */
 const SEEDS = process.env['CAMPAIGN_SEEDS'];
 

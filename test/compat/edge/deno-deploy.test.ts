@@ -1,4 +1,4 @@
-/** What runs on the Deno version of Deno Deploy. `package/examples.test.ts` tests the read replica. */
+/** What runs on the Deno version of Deno Deploy. `package/examples.long.test.ts` tests the read replica. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

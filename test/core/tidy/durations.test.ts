@@ -25,8 +25,8 @@ const EXCEPTIONS: Record<string, { seconds: number; reason: string }> = {
 };
 
 const CORE_WORKERS = 2;
-/** The number of workers with which the other queues were recorded. */
-const WORKERS = 4;
+/** The workers of the other queues on two cores. Their records include the slowdown by the background files. */
+const WORKERS = 3;
 /** The allowance for the build and the start of Vitest. */
 const CORE_SETUP_SECONDS = 20;
 /** The same, and the installs and static checks. */

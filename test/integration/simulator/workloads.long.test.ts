@@ -31,7 +31,7 @@ const CALM = {
   // Only remote clients can be made faulty.
   embedded: 0,
 } as const;
-/** Virtual durations of the load. CI stops at the first that reaches what a test is about. */
+/** Virtual durations of the load. A short run stops at the first that reaches what a test is about. */
 const DURATIONS_MS = ciOrCampaign([1000, 3000, 8000], [8000]);
 /** Workloads with events that only the longest run reaches. */
 const RARE_EVENTS = ['counters', 'devices', 'long-writes'];

@@ -1,7 +1,7 @@
 /**
  * Random sequences of file operations during outages, on full disks and on new machines. Any step may fail, so no step depends
  * on the short timeout. No step loses a row of a protected file. From a replaceable one, only a deliberate delete, rename or overwrite
- * takes rows, and an undo point keeps those. `files-generated.test.ts` compares the results without faults.
+ * takes rows, and an undo point keeps those. `files-generated.long.test.ts` compares the results without faults.
  *
  * The seed fixes the calls and the faults, and processes are killed only between calls. Time decides which calls time out.
  */

@@ -1,7 +1,7 @@
 /**
  * Follows the README of each project in `examples/`. Only the ports and the tarball's path are replaced. The campaigns
  * install the packed package with the oldest versions that an example admits, and scripts/newest-packages.mjs with the
- * newest. CI links this checkout's packages instead, and opens a browser here only for shared-lists.
+ * newest. A short run links this checkout's packages instead, and opens a browser here only for shared-lists.
  */
 
 import { readFileSync } from 'node:fs';

@@ -117,7 +117,7 @@ test('after migrate, push rebuilds tables and keeps child rows, and pull reads t
   expect(pulled).not.toContain('quorlite');
 });
 
-// The other commands make the calls of @libsql/client that clients.test.ts covers.
+// The other commands make the calls of @libsql/client that clients.long.test.ts covers.
 if (ciOrCampaign(false, true)) {
   test('migrate applies generated migrations', { timeout: 120_000 }, async () => {
     const { kit, fill, expectChanged, out } = project('migrated');

@@ -19,7 +19,7 @@ interface Call {
   readonly lastPoint?: number;
 }
 
-const IN_CI: readonly Call[] = [
+const IN_SHORT_RUNS: readonly Call[] = [
   {
     before: '',
     code: 'withFile(a, valuesOf)',
@@ -91,7 +91,7 @@ async function crash(cwd: string, { before, code }: Call, point: number): Promis
 }
 
 describeFiles('a crash', () => {
-  const calls = ciOrCampaign(IN_CI, [...IN_CI, ...IN_CAMPAIGNS]);
+  const calls = ciOrCampaign(IN_SHORT_RUNS, [...IN_SHORT_RUNS, ...IN_CAMPAIGNS]);
   test.for(calls)('leaves usable files during $code', async (call) => {
     const cwd = scratchDirectory();
     let crashes = 0;

@@ -1,7 +1,7 @@
 /**
  * Random sequences of SQL, file operations, restarts and crashes, on one and on two instances. One program on real SQLite
  * runs them too. Each step has the same result or fails, and no acknowledged row is lost.
- * `files-generated-faults.test.ts` adds outages, full disks and new machines.
+ * `files-generated-faults.long.test.ts` adds outages, full disks and new machines.
  *
  * The seed fixes the steps, and the file change at which each crash happens. Only background work can shift that count.
  */
@@ -26,7 +26,7 @@ import { withHistory } from './history.ts';
 ensureBuilt();
 
 const FILES = ['a.db', 'b.db', 'd/a.db', 'd/c.db'];
-/** In CI, both sequences are long enough for a crash during a file operation. */
+/** In a short run, both sequences are long enough for a crash during a file operation. */
 const STEPS = { 1: ciOrCampaign(60, 300), 2: ciOrCampaign(30, 150) };
 const CRASH_POINTS = 40;
 const CRASH_DELAYS_MS = { 1: 40, 2: 700 };

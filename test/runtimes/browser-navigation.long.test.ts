@@ -1,10 +1,10 @@
-/** The navigation suite in Chromium. CI runs a selection, and the campaigns all of it. */
+/** The navigation suite in Chromium. A short run has a selection, and the campaigns all of it. */
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM } from '../support/chromium.ts';
 import { launchDrivenChromium } from '../support/chromium-driver.ts';
 import { describeNavigation } from '../support/navigation-suite.ts';
 
-const IN_CI = [
+const IN_SHORT_RUNS = [
   'the back/forward cache is on',
   'single node in the page: a link, Back and Forward',
   'observer in a worker: a tab beside a cached page',
@@ -27,5 +27,5 @@ describeNavigation('navigation in Chromium', NO_CHROMIUM !== null, {
   freezes: true,
   // Chromium evicts a page whose worker or WebSocket has not closed in time.
   restores: ({ kind, inWorker }) => kind === 'single node' && !inWorker,
-  only: ciOrCampaign(IN_CI, undefined),
+  only: ciOrCampaign(IN_SHORT_RUNS, undefined),
 });

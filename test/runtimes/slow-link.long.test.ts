@@ -22,7 +22,7 @@ type Transfer = (url: string, isRandom: boolean) => Promise<unknown>;
 const MISSING =
   MISSING_WORKERD || NO_CHROMIUM || serverRuntime('deno').missing || serverRuntime('bun').missing;
 
-/** Clients and their servers. In CI, each runtime is a client once, and each server runtime a server. */
+/** Clients and their servers. In a short run, each runtime is a client once, and each server runtime a server. */
 const PAIRS: readonly (readonly [string, string])[] = ciOrCampaign(
   [
     ['node', 'workerd'],
