@@ -86,7 +86,9 @@ export async function openSite(browser: DrivenBrowser, oldBuild = ''): Promise<S
   async function untilShown<T>(navigate: () => Promise<T>): Promise<T> {
     const before = shown;
     const result = await navigate();
-    await expect.poll(() => shown, { timeout: 60_000 }).toBeGreaterThan(before);
+    const progress = () => ({ isShown: shown > before, requested: requested.join(' ') });
+    // A failure shows the requests.
+    await expect.poll(progress, { timeout: 60_000 }).toSatisfy(({ isShown }) => isShown);
     return result;
   }
 

@@ -45,13 +45,14 @@ const COUNT_WORKERS = `void ((globalThis.loadedWorkers = 0), globalThis.Worker =
 
 /** Leaves the page when it opens the IndexedDB database `name`. The request begins in the page's last event, and stays pending. */
 function leaveWhenOpening(name: string): string {
-  return `const open = indexedDB.open.bind(indexedDB);
-  indexedDB.open = (...args) => {
-    if (args[0] !== '${name}') return open(...args);
+  // WebKit's garbage collector drops the properties that a script adds to `indexedDB` itself.
+  return `const { open } = IDBFactory.prototype;
+  IDBFactory.prototype.open = (...args) => {
+    if (args[0] !== '${name}') return open.apply(indexedDB, args);
     const delayed = {};
     addEventListener('pagehide', () => {
-      delete indexedDB.open;
-      const request = open(...args);
+      IDBFactory.prototype.open = open;
+      const request = indexedDB.open(...args);
       request.onupgradeneeded = request.onsuccess = ({ type }) => {
         delayed.result = request.result;
         delayed['on' + type]();
