@@ -31,7 +31,8 @@ jobs:
     runs-on: ubuntu-24.04
     # A skipped test fails its campaign. Some tests need Go, Debian's packages, root or namespaces.
     container:
-      image: golang:1-bookworm
+      # Node.js does not start under the Wine of Debian 12.
+      image: golang:1-${{ matrix.names == 'platforms' && 'trixie' || 'bookworm' }}
       options: --privileged --init --shm-size 2g
     timeout-minutes: 360
     steps:

@@ -1,4 +1,7 @@
-/** Node.js for Windows under Wine, with a copy of the project in a path with spaces and accents. */
+/**
+ * Node.js for Windows under Wine, with a copy of the project in a path with spaces and accents. It needs Wine 10: under
+ * Wine 8, V8 cannot reserve its memory.
+ */
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -10,6 +13,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  utimesSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -63,13 +67,11 @@ export class Wine {
     WINEDEBUG: '-all',
     // Otherwise Wine offers to download Mono and Gecko, and adds desktop menus.
     WINEDLLOVERRIDES: 'mscoree,mshtml,winemenubuilder.exe=',
-    NODE_OPTIONS: `--require "Z:${join(import.meta.dirname, 'no-keep-alive.cjs')}"`,
   };
   #processes = 0;
 
   constructor() {
     ensureBuilt();
-    // `dist` is copied last, so that it counts as newer than the sources.
     for (const name of [
       'package.json',
       'src',
@@ -84,6 +86,8 @@ export class Wine {
       const filter = (path: string): boolean => basename(path) !== 'node_modules';
       cpSync(join(ROOT, name), join(this.project, name), { recursive: true, filter });
     }
+    // The build must count as newer than the copied sources, because it cannot be repeated under Wine.
+    utimesSync(join(this.project, 'dist', '.built'), new Date(), new Date());
     symlinkSync(join(ROOT, 'node_modules'), join(this.project, 'node_modules'));
     const temp = `Z:${this.project.replaceAll('/', '\\')}`;
     const options = { env: this.#env, stdio: 'ignore' } as const;
