@@ -16,11 +16,13 @@ const CAUSES = {
   tooBig: ['SQLITE_TOOBIG', 'repeat the transaction without the oversized value'],
   refusal: ['a refused write', 'repeat the transaction without that write'],
   /** The statement that needed the page may have succeeded, or may belong to another cursor. */
-  lostPage: ['an expired snapshot or a disk error', 'repeat the transaction'],
+  driver: ['an expired snapshot, a disk error or a failed replay', 'repeat the transaction'],
 } as const;
 
 export class AbortedTransaction {
   #cause: keyof typeof CAUSES | null = null;
+  /** The savepoint that opened the transaction, if the driver has ended that. */
+  #savepoint: string | null = null;
 
   /** Whether the program still takes a transaction for open that has been rolled back. */
   get isUnnoticed(): boolean {
@@ -29,7 +31,7 @@ export class AbortedTransaction {
 
   /** Called when the program learns that no transaction is open. */
   notice(): void {
-    this.#cause = null;
+    this.#cause = this.#savepoint = null;
   }
 
   /** Follows the error of a write that has ended its transaction. */
@@ -38,22 +40,26 @@ export class AbortedTransaction {
     else if (error instanceof SqliteFailure && error.code === SQLITE.TOOBIG) this.#cause = 'tooBig';
   }
 
-  /** Follows the rollback of a transaction whose pages could not be read or stored. */
-  endedByLostPage(): void {
-    this.#cause = 'lostPage';
+  /** Follows the rollback of a transaction that the driver cannot continue. */
+  endedByDriver(openingSavepoint: string | null): void {
+    this.#cause = 'driver';
+    this.#savepoint = openingSavepoint;
   }
 
   /** The program may not have seen an error yet, so its reads fail too: they would lack its writes. */
-  refuseAfterLostPage(): void {
-    if (this.#cause === 'lostPage') throw refusalAfter(this.#cause);
+  refuseIfEndedByDriver(): void {
+    if (this.#cause === 'driver') throw refusalAfter(this.#cause);
   }
 
   /** Precedes a statement. Returns false for the ROLLBACK of that transaction, which has nothing left to do. */
-  admits(kind: Kind): boolean {
+  admits(kind: Kind, savepoint: string = ''): boolean {
     const cause = this.#cause;
     if (cause === null) return true;
     if (kind === 'write' || kind === 'local' || kind === 'savepoint') throw refusalAfter(cause);
     if (kind === 'begin' || kind === 'commit' || kind === 'rollback') this.notice();
+    // As after its own rollbacks, SQLite then reports that there is no such savepoint.
+    if ((kind === 'release' || kind === 'rollbackTo') && savepoint === this.#savepoint)
+      this.notice();
     return kind !== 'rollback';
   }
 }

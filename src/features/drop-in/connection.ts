@@ -159,6 +159,7 @@ export class DriverConnection implements Connection, StatementOwner {
   }
 
   reportTransaction(): boolean {
+    this.replicator?.endIfBroken();
     this.aborted.notice();
     return this.inTransaction;
   }
@@ -257,8 +258,12 @@ export class DriverConnection implements Connection, StatementOwner {
       throw asFailure(error);
     }
     if (snapshot) return { bytes: sizeOf(snapshot), chunks: chunksOf(snapshot) };
-    const bytes = this.local.serialize(schema);
-    return { bytes: bytes.length, chunks: once(bytes) };
+    try {
+      const bytes = this.local.serialize(schema);
+      return { bytes: bytes.length, chunks: once(bytes) };
+    } finally {
+      this.replicator?.endIfBroken();
+    }
   }
 
   *runWithFiles(compiled: Compiled, values: readonly BoundValue[]): Task<void> {
@@ -343,6 +348,7 @@ export class DriverConnection implements Connection, StatementOwner {
 
   writeDirectly<T>(write: () => T): T {
     const { replicator } = this;
+    replicator?.endIfBroken();
     this.aborted.admits('write');
     if (replicator === null || this.isMemory) return write();
     if (this.local.build.isOfficial)
@@ -352,9 +358,13 @@ export class DriverConnection implements Connection, StatementOwner {
     try {
       runBlocking(replicator.expectUnknownWrites());
       const result = write();
-      if (isOwn) this.exec('COMMIT');
+      replicator.endIfBroken();
+      this.aborted.refuseIfEndedByDriver();
+      // A trigger may have rolled it back.
+      if (isOwn && this.inTransaction) this.exec('COMMIT');
       return result;
     } catch (error) {
+      replicator.endIfBroken();
       if (isOwn && this.reportTransaction()) this.exec('ROLLBACK');
       throw asFailure(error);
     }

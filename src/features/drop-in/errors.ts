@@ -66,6 +66,12 @@ export function notReplicable(what: string, alternative: string): SqliteFailure 
   return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
 }
 
+export function rolledBackInCallback(): SqliteFailure {
+  const message =
+    'an earlier write of this callback has rolled back the transaction, so nothing was applied: let its error end the statement';
+  return new SqliteFailure('SQLITE_ABORT_ROLLBACK', message, { outcome: 'not-applied' });
+}
+
 /** For an exclusive lock that the application has asked for. */
 export function lockLost(isKept: boolean): QuorliteError {
   const remedy = isKept ? 'close the connection' : 'roll the transaction back';

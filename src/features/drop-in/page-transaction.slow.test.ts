@@ -135,6 +135,40 @@ describe('a connection commits', () => {
   });
 });
 
+describe("SQLite's own rollback ends the transaction", () => {
+  async function expectEnded() {
+    await expect(db.exec('COMMIT')).rejects.toThrow('no transaction is active');
+    await db.exec('INSERT INTO t (v) VALUES (3)');
+    expect(await stored()).toEqual([3]);
+  }
+
+  test('in a function of a read, whose later writes fail', async () => {
+    const codes: string[] = [];
+    define('writes', () => {
+      for (const v of [1, 2]) {
+        try {
+          db.connection.exec(`INSERT OR ROLLBACK INTO t (id, v) VALUES (${v}, ${v})`);
+        } catch (error) {
+          codes.push((error as { codeName: string }).codeName);
+        }
+      }
+      return 0;
+    });
+    await db.exec('BEGIN; INSERT INTO t (id, v) VALUES (1, 1)');
+    await db.all('SELECT writes()').catch(() => {});
+    expect(codes).toEqual(['SQLITE_CONSTRAINT_PRIMARYKEY', 'SQLITE_ABORT_ROLLBACK']);
+    await expectEnded();
+  });
+
+  test('in a direct write', async () => {
+    const { local } = db.connection;
+    await db.exec('BEGIN; INSERT INTO t (id, v) VALUES (1, 1)');
+    const write = () => local.rows('INSERT OR ROLLBACK INTO t (id, v) VALUES (1, 1)');
+    expect(() => db.connection.writeDirectly(write)).toThrow('UNIQUE');
+    await expectEnded();
+  });
+});
+
 describe('a commit that the cluster refuses', () => {
   test('takes back its changes to TEMP tables, and a replay makes them once', async () => {
     await db.exec('CREATE TEMP TABLE own (v)');

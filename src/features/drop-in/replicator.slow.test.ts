@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { seeds } from '../../../test/support/campaign.ts';
 import { openTestConnection, TestFile } from '../../../test/support/driver-files.ts';
+import { ACTION } from '../../../wasm/sqlite/authorizer.ts';
 import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
 import { createVirtualWorld } from '../../tools/simulator/virtual/world.ts';
@@ -321,6 +322,55 @@ describe.each([
         },
       );
 
+      test('while a statement is compiled again', async () => {
+        await db.exec('CREATE VIRTUAL TABLE words USING fts5 (text); SELECT 1');
+        const { statement } = await db.connection.prepareAsync("INSERT INTO words VALUES ('a')");
+        await node.client.batch('CREATE TABLE extra (v)');
+        await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+        file.expire();
+        await expect(statement!.startAsync([])).rejects.toMatchObject({ codeName: 'SQLITE_ABORT' });
+        statement!.finalize();
+        expect(db.connection.isAborted).toBe(true);
+        await expectAborted();
+      });
+
+      test('while it is serialized', async () => {
+        await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+        file.expire();
+        expect(() => db.connection.serialize()).toThrow();
+        expect(db.connection.isAborted).toBe(true);
+        await expectAborted();
+      });
+
+      test('but leaves nothing to end if its BEGIN fails', async () => {
+        await db.all('SELECT * FROM t');
+        const writer = openTestConnection(file);
+        await writer.exec('INSERT INTO t (v) VALUES (9)');
+        writer.connection.close();
+        const lock = file.lock.bind(file);
+        file.lock = function* (options) {
+          const held = yield* lock(options);
+          file.expire();
+          file.lock = lock;
+          return held;
+        };
+        await expect(db.exec('BEGIN IMMEDIATE')).rejects.toMatchObject({
+          codeName: 'SQLITE_ABORT',
+        });
+        await db.exec('INSERT INTO t (v) VALUES (1)');
+        expect(await stored()).toEqual([9, 1]);
+      });
+
+      test('and ends with the savepoint that opened it', async () => {
+        await db.exec('SAVEPOINT s; SAVEPOINT inside; INSERT INTO t (v) VALUES (1)');
+        file.expire();
+        await expect(db.all('SELECT * FROM other')).rejects.toThrow();
+        await expect(db.exec('ROLLBACK TO inside')).rejects.toMatchObject(ABORTED);
+        await expect(db.exec('ROLLBACK TO S')).rejects.toThrow('no such savepoint');
+        await db.exec('SAVEPOINT s; INSERT INTO t (v) VALUES (2); RELEASE s');
+        expect(await stored()).toEqual([2]);
+      });
+
       test('and its COMMIT fails', async () => {
         await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
         file.expire();
@@ -328,6 +378,17 @@ describe.each([
         await expect(db.exec('COMMIT')).rejects.toThrow('no transaction is active');
         expect(await db.all('SELECT * FROM t')).toEqual([]);
       });
+    });
+
+    test('stays open in a replay if an authorizer has since denied BEGIN', async () => {
+      await db.exec('BEGIN');
+      db.connection.setAuthorizer((action) => Number(action === ACTION.TRANSACTION));
+      await node.client.execute('INSERT INTO other VALUES (4)');
+      await db.exec('INSERT INTO t (v) VALUES (1); INSERT INTO t (v) VALUES (2)');
+      expect(await stored()).toEqual([]);
+      db.connection.setAuthorizer(null);
+      await db.exec('COMMIT');
+      expect(await stored()).toEqual([1, 2]);
     });
 
     test('with QUORLITE_BEGIN=immediate takes the lock before it reads', async () => {

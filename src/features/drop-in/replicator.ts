@@ -22,6 +22,7 @@ import {
   lockLost,
   needsPages,
   notReplicable,
+  rolledBackInCallback,
 } from './errors.ts';
 import { IndexMarks, rebuildFailure, wrongIndex } from './index-marks.ts';
 import { PageTransaction } from './page-transaction.ts';
@@ -83,6 +84,8 @@ export class Replicator implements TransactionOwner {
   #isExclusive = false;
   /** SQLite keeps a transaction open after a busy COMMIT, so the application may still roll it back. */
   #expectsRollback = false;
+  /** During a commit or a replay, SQLite's own transaction may be closed while this one is open. */
+  #isCommittingOrReplaying = false;
   #settings = 0;
   #busyTimeoutMs = 0;
   /** The count of PRAGMAs and option changes when `#settings` and `#busyTimeoutMs` were read, or -1 to read them again. */
@@ -222,7 +225,7 @@ export class Replicator implements TransactionOwner {
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
   open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
     this.#cursors.add(cursor);
-    this.#options.aborted.refuseAfterLostPage();
+    this.#options.aborted.refuseIfEndedByDriver();
     for (const file of this.files) IndexMarks.of(this, file).refuseWrongIndexes(compiled);
     for (const { currentUpTo, pinned } of this.files)
       currentUpTo.set(cursor, this.transaction === null ? pinned!.index : null);
@@ -249,7 +252,17 @@ export class Replicator implements TransactionOwner {
       if (file.lock !== null && !file.isWriter) file.unlock();
       if (isIdle && !file.isWriter) file.hold(null);
     }
-    if (!isIdle && this.local.depth === 0 && this.#hasFailed) this.#end();
+    this.endIfBroken();
+  }
+
+  /**
+   * Between calls, a transaction is open here exactly if SQLite has it open and its pages are intact. Any call into SQLite
+   * can break that, so each statement checks it first, and each failure afterwards.
+   */
+  endIfBroken(): void {
+    if (this.isIdle || this.local.depth > 0 || this.#isCommittingOrReplaying) return;
+    const isRolledBack = this.transaction !== null && !this.isImplicit && this.local.isAutocommit;
+    if (isRolledBack || this.#hasFailed) this.#end();
   }
 
   get #hasFailed(): boolean {
@@ -266,7 +279,7 @@ export class Replicator implements TransactionOwner {
 
   /** Runs any statement but a read to its end. */
   *run(source: Source, values: readonly BoundValue[]): Task<SqlValue[][]> {
-    this.#options.aborted.refuseAfterLostPage();
+    this.#options.aborted.refuseIfEndedByDriver();
     const compiled = source();
     const { kind, facts, statement } = compiled;
     const { transaction } = this;
@@ -286,7 +299,12 @@ export class Replicator implements TransactionOwner {
     }
     if (kind === 'begin' || kind === 'savepoint') {
       yield* this.#begin(!statement.readonly, compiled.isExclusive);
-      return this.#runStep(compiled, values);
+      try {
+        return this.#runStep(compiled, values);
+      } finally {
+        // A program does not roll back after a failed BEGIN.
+        this.#options.aborted.notice();
+      }
     }
     const isWrite = kind === 'write' || (kind === 'vacuum' && this.#cursors.size === 0);
     const targets = isWrite ? this.#targetsOf(compiled) : [];
@@ -311,6 +329,7 @@ export class Replicator implements TransactionOwner {
         'transaction control inside a callback of a statement',
         'run it after the statement',
       );
+    if (this.transaction !== null && this.local.isAutocommit) throw rolledBackInCallback();
   }
 
   #targetsOf(compiled: Compiled): ConnectedFile[] {
@@ -391,12 +410,17 @@ export class Replicator implements TransactionOwner {
 
   #runStep(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
     if (compiled.kind === 'write') this.#expectCurrentCursors();
+    const { aborted } = this.#options;
+    let rows: SqlValue[][];
     try {
-      return this.#runRecorded(compiled, values);
+      rows = this.#runRecorded(compiled, values);
     } finally {
       if (this.local.isAutocommit || this.#hasFailed) this.#end();
-      if (compiled.kind === 'rollback') this.#options.aborted.notice();
+      if (compiled.kind === 'rollback') aborted.notice();
     }
+    // SQLite ignores some errors of reads.
+    aborted.refuseIfEndedByDriver();
+    return rows;
   }
 
   #runRecorded(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
@@ -560,6 +584,7 @@ export class Replicator implements TransactionOwner {
     const transaction = this.transaction!;
     const isExclusive = this.files.some(({ lock }) => lock?.isExclusive);
     this.#setWorking(true);
+    this.#isCommittingOrReplaying = true;
     try {
       yield* this.confirmLocks();
       yield* transaction.commit(this.#sendPart, !this.isImplicit);
@@ -581,6 +606,7 @@ export class Replicator implements TransactionOwner {
         if (isWriter) queue.contendedUntil = this.#now() + CONTENDED_MS;
       return false;
     } finally {
+      this.#isCommittingOrReplaying = false;
       this.#setWorking(false);
       for (const [{ currentUpTo }, index] of transaction.applied)
         for (const cursor of currentUpTo.keys()) currentUpTo.set(cursor, index);
@@ -610,7 +636,7 @@ export class Replicator implements TransactionOwner {
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       if (file.pinned !== null) this.drainCursors();
       // A cursor that fails ends the transaction.
-      if (transaction !== null) this.#options.aborted.refuseAfterLostPage();
+      if (transaction !== null) this.#options.aborted.refuseIfEndedByDriver();
       if (transaction !== null && !this.#replay(transaction, file, next))
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       this.#hold(file, next);
@@ -620,21 +646,32 @@ export class Replicator implements TransactionOwner {
 
   /** The results are computed again on the old snapshot too, so that a transaction need not keep them. */
   #replay(transaction: LocalTransaction, moved: ConnectedFile, next: Snapshot): boolean {
+    const { local } = this;
+    const { applicationAuthorizer } = local;
+    const { openingSavepoint } = transaction;
     const settings = this.#readSettings();
     const runOn = (snapshot: Snapshot): number => {
       this.#rollBack();
       for (const file of this.files) this.#show(file, file === moved ? snapshot : file.pinned!);
       return transaction.replay(settings);
     };
+    this.#isCommittingOrReplaying = true;
+    // It then has only BEGIN and savepoints, which were authorized when they first ran.
+    if (!transaction.hasResults) local.applicationAuthorizer = null;
     try {
       const seen = transaction.hasResults ? runOn(moved.pinned!) : null;
       // `runOn(next)` comes first: it must run even if there are no results to compare.
-      if (runOn(next) === seen || seen === null) return true;
-      runOn(moved.pinned!);
-      return false;
+      const isSame = runOn(next) === seen || seen === null;
+      if (!isSame) runOn(moved.pinned!);
+      if (local.isAutocommit) throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
+      return isSame;
     } catch (error) {
       this.#end();
+      this.#options.aborted.endedByDriver(openingSavepoint);
       throw error;
+    } finally {
+      local.applicationAuthorizer = applicationAuthorizer;
+      this.#isCommittingOrReplaying = false;
     }
   }
 
@@ -659,7 +696,7 @@ export class Replicator implements TransactionOwner {
   #end(): void {
     const { local, transaction } = this;
     if (transaction !== null && !this.isImplicit && this.#hasFailed)
-      this.#options.aborted.endedByLostPage();
+      this.#options.aborted.endedByDriver(transaction.openingSavepoint);
     try {
       // Cursors continue only on pages that the cluster has.
       const isLost = (file: ConnectedFile): boolean =>

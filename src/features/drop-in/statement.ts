@@ -124,6 +124,7 @@ export class DriverStatement implements Statement, Cursor {
   }
 
   #failed(error: unknown, wasInTransaction: boolean): unknown {
+    this.#owner.replicator?.endIfBroken();
     if (wasInTransaction && !this.#owner.inTransaction) this.#owner.aborted.endedBy(error);
     return asFailure(error);
   }
@@ -132,8 +133,9 @@ export class DriverStatement implements Statement, Cursor {
   #tryStart(values: readonly BoundValue[]): boolean {
     const { replicator } = this.#owner;
     this.reset();
+    replicator?.endIfBroken();
     this.#followEngine();
-    const { kind } = this.#compiled;
+    const { kind, facts } = this.#compiled;
     this.#values = values;
     if (kind === 'read') {
       if (replicator !== null && (this.#concernsFile || !replicator.tryRead())) return false;
@@ -142,9 +144,9 @@ export class DriverStatement implements Statement, Cursor {
       return true;
     }
     if (kind === 'vacuumInto' || kind === 'attach') return false;
-    if (!this.#owner.aborted.admits(kind)) return true;
+    if (!this.#owner.aborted.admits(kind, facts.savepoint)) return true;
     // SQLite 3.55 refuses it beside a running read, which was compiled for the old columns.
-    if (this.#compiled.facts.dropsColumn) this.#owner.drainCursors();
+    if (facts.dropsColumn) this.#owner.drainCursors();
     if (replicator === null) return this.#buffer(allRows(this.#compiled, values));
     if (kind !== 'write' || !this.#isVerified) return false;
     return this.#buffer(replicator.tryWrite(this.#current, values));
