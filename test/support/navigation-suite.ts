@@ -656,18 +656,18 @@ export function describeNavigation(
       });
     }
 
-    define('a restored page of release 0.7 cannot write over the next page', async () => {
+    define('a restored page of release 0.7 keeps the writes of the next page', async () => {
       const site = await openSiteWithOldBuild();
       const app = await openApp(site, 'single node', false);
       const tab = await site.openTab();
       await (await openApp(site, 'single node', false, '/old')).start(tab);
       await add(tab, '1');
       await tab.follow();
-      await app.start(tab);
+      await app.start(tab, LEVEL_OF_0_7);
       await add(tab, '2');
-      if (await tab.go(-1))
-        expect(await tab.evaluate("add('lost', { timeoutMs: 5000 })")).not.toBe('ok');
-      await app.expectStored(tab, ['1', '2']);
+      const isRestored = await tab.go(-1);
+      if (isRestored) await add(tab, '3');
+      await app.expectStored(tab, isRestored ? ['1', '2', '3'] : ['1', '2']);
     });
 
     define('tabs of release 0.7 and of this one take the node over from each other', async () => {
