@@ -1,5 +1,6 @@
 /** Sequences of events that random faults rarely produce. They run without probes, which would fail or get in their way. */
 import type { Client } from '../../../src/client/contract.ts';
+import type { InteractiveTransaction } from '../../../src/client/interactive/contract.ts';
 import {
   MAX_WAIT_MS,
   type Outage,
@@ -25,11 +26,9 @@ async function lendAfterReplacement(context: OutageContext): Promise<void> {
   const minority = [target, peers[0]!];
   const [db, other] = [embeddedAt(context, peers[0]!), embeddedAt(context, peers[1]!)];
 
-  async function read(): Promise<number> {
-    const tx = await db.begin({ mode: 'immediate' });
-    const count = await tx.queryValue<number>(COUNT);
-    await tx.commit();
-    return count;
+  /** Only a callback starts without a quorum's confirmation. */
+  function read(): Promise<number> {
+    return db.transaction((tx) => tx.queryValue<number>(COUNT), { mode: 'immediate' });
   }
 
   await read();
@@ -86,12 +85,12 @@ function reorderCommits(context: OutageContext): Promise<void> {
   const { run } = context.cluster;
   const way = [context.peers[0]!.name, context.target.name] as const;
   return withTimes(context, async (follower) => {
-    async function insert(): Promise<void> {
-      const tx = await follower.begin({ mode: 'immediate' });
+    async function body(tx: InteractiveTransaction): Promise<void> {
       await tx.execute(INSERT_TIME);
       await run.sleep(1);
-      await tx.commit();
     }
+    // Only a callback starts before its predecessor's commit is applied.
+    const insert = (): Promise<void> => follower.transaction(body, { mode: 'immediate' });
     run.world.network.setPath(...way, { lossy: true, loss: 0, duplicate: 0, reorder: 0.3 });
     await Promise.all(Array.from({ length: 40 }, insert));
     run.world.network.setPath(...way, { lossy: false });

@@ -122,11 +122,9 @@ export async function freezeBeforeGrant(context: OutageContext): Promise<void> {
   const { cluster, target, peers } = context;
   const [db, other] = [embeddedAt(context, target), embeddedAt(context, peers[0]!)];
 
-  async function read(): Promise<number> {
-    const tx = await db.begin({ mode: 'immediate' });
-    const count = await tx.queryValue<number>(COUNT);
-    await tx.commit();
-    return count;
+  /** Only a callback starts without a quorum's confirmation. */
+  function read(): Promise<number> {
+    return db.transaction((tx) => tx.queryValue<number>(COUNT), { mode: 'immediate' });
   }
 
   const holder = await other.begin({ mode: 'immediate' });
