@@ -32,6 +32,8 @@ const HELD_POLL_MS = 50;
 /** What a gate for `LocalTransactions` needs. */
 export interface Local {
   readonly borrower: Borrower;
+  /** Whether this replica has applied the opening of all the node's sessions. */
+  knowsSessions(): boolean;
   /** Whether this node lags, so that transactions must begin on the leader. */
   isBehind(): boolean;
   /** Calls `done` when this node knows of every revocation so far. The leader applies them first. */

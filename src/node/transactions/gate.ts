@@ -313,6 +313,7 @@ export class TransactionGate implements WriteGate {
     const { stateMachine, raft } = this.#host.replica;
     // A new leader may not have applied the opening of the session.
     if (body[0] !== COMMIT_CODE || session === 0 || stateMachine.applied.term < raft.term) return;
+    if (this.#local?.knowsSessions() === false) return;
     if (!stateMachine.hasSession(session) && !stateMachine.sessions.isEvicted(session))
       throw sessionExpired();
   }

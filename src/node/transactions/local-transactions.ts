@@ -106,6 +106,7 @@ export class LocalTransactions {
       unused: () => this.close(),
       local: {
         borrower: this.#borrower,
+        knowsSessions: () => this.#host.replica.applyWaiters.applied >= this.#host.session.openedAt,
         isBehind: () => this.#isBehind,
         confirmTokens: (done) => this.#confirmTokens(done),
       },

@@ -10,6 +10,7 @@ import { randomId } from '../../platform/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { Shares } from '../../util/shares.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
+import type { LogIndex } from '../../wire/entry.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import type { Node } from '../node.ts';
@@ -75,6 +76,8 @@ export class NodeSession {
    * up. It then returns a function that aborts the write.
    */
   postpone?: (error: QuorliteError, request: WriteRequest, done: Done) => (() => void) | undefined;
+  /** The log index of the newest opening. The leader may report it before this node has applied it. */
+  openedAt: LogIndex = 0;
   readonly #node: Node;
   #session: SessionSequence | null = null;
   #pool: SessionSequence[] = [];
@@ -134,6 +137,7 @@ export class NodeSession {
 
   #opened(session: number, outcome: CommandOutcome): void {
     const isInDoubt = !outcome.ok && isLeaderOrTimeoutError(outcome.error);
+    if (outcome.ok) this.openedAt = Math.max(this.openedAt, outcome.index);
     if (isInDoubt) this.#wanted.push(session);
     else if (!outcome.ok) this.#refusedAt = this.#node.now();
     else if (this.#session === null) this.#session = new SessionSequence(session);

@@ -51,3 +51,12 @@ test.each(seeds(1))('rare sequences of events, seed %i', LONG, async (seed) => {
   const { failure } = await simulateAvailability(seed, { ...options, engine: engineUnderTest() });
   expect(failure).toBeNull();
 });
+
+test("a disk hangs while a borrower's first commit waits for its session", LONG, async () => {
+  const { failure } = await simulateAvailability(1, {
+    engine: engineUnderTest(),
+    outages: OUTAGES.filter(({ name }) => name === 'follower-disk-hung-with-lock'),
+    probes: PROBES.filter(({ name }) => name === 'embedded-transaction'),
+  });
+  expect(failure).toBeNull();
+});
