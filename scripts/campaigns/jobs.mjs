@@ -66,7 +66,7 @@ function campaigns({ minutes, seeds }) {
     applications: { parts: applications(), packages: COMPAT_PACKAGES, docs: 'none' },
     mutants: { parts: mutantFields(), docs: 'none' },
     long: { ...withSeeds, parts: longFiles() },
-    'more-seeds': { ...withSeeds, parts: seededFiles(readTestSources()).map(seededFile) },
+    'more-seeds': { ...withSeeds, parts: seededFilesOfCi() },
     // Samples have fixed ports, and more-seeds runs the same ones.
     'newest-packages': {
       args: ['scripts/newest-packages.mjs'],
@@ -140,6 +140,12 @@ function longFiles() {
       part: path.replace(/\.long\.test\.ts$/, ''),
       args: vitest(path, '--testTimeout=900000'),
     }));
+}
+
+function seededFilesOfCi() {
+  return seededFiles(readTestSources())
+    .filter(({ path }) => tierOf(path) !== 'long')
+    .map(seededFile);
 }
 
 function seededFile({ path, isIndirect }) {

@@ -5,6 +5,7 @@ import { posix } from 'node:path';
 import { parseAst } from 'rolldown/parseAst';
 import { CI_TIERS, tierOf } from '../tests/files.mjs';
 
+const SEEDED_TIERS = [...CI_TIERS, 'long'];
 const MODULE = '/support/campaign.ts';
 const MODULE_PATH = `test${MODULE}`;
 const RELATIVE_PATH = /(?<=')\.\.?\/[\w./-]+(?=')/g;
@@ -18,7 +19,7 @@ export function readTestSources() {
   return new Map(paths.filter(existsSync).map((path) => [path, readFileSync(path, 'utf8')]));
 }
 
-/** The test files of CI that load `target`. `isIndirect` says that they do so through another file, or in both ways. */
+/** The test files of `SEEDED_TIERS` that load `target`. `isIndirect` says that they do so through another file, or in both ways. */
 export function seededFiles(sources, target = MODULE_PATH) {
   const loads = [...sources].map(([path, source]) => [path, pathsLoadedBy(path, source)]);
   const users = new Set([target]);
@@ -32,7 +33,7 @@ export function seededFiles(sources, target = MODULE_PATH) {
     }
   }
   return [...users]
-    .filter((path) => path.endsWith('.test.ts') && CI_TIERS.includes(tierOf(path)))
+    .filter((path) => path.endsWith('.test.ts') && SEEDED_TIERS.includes(tierOf(path)))
     .sort()
     .map((path) => ({ path, isIndirect: indirect.has(path) }));
 }

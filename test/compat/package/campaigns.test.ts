@@ -156,9 +156,9 @@ test('more-seeds follows helpers and rerun suites', () => {
   ]);
 });
 
-test('more-seeds runs every file that leaves something to the campaigns', () => {
+test('more-seeds or long runs every file that leaves something to the campaigns', () => {
   const jobs = listJobs({ minutes: '1', seeds: '1' });
-  const run = jobs.filter((job) => job.campaign === 'more-seeds').flatMap((job) => job.args);
+  const run = jobs.filter((job) => job.env?.CAMPAIGN_SEEDS).flatMap((job) => job.args);
   const sources = readTestSources();
   const users = [...sources.keys()].filter((path) =>
     /ciOrCampaign[(<]|\['CAMPAIGN_SEEDS'\]|support\/campaign\.ts';/.test(sources.get(path)!),
