@@ -47,7 +47,7 @@ export interface DatedEntry extends Pick<Applied, 'term' | 'wall' | 'elapsed'> {
 interface Progress {
   readonly machine: Machine;
   readonly inside: Node;
-  /** The nodes of other releases do not count their own commands, so their queues are not checked. */
+  /** The nodes of other releases cannot count their own commands, so the bound includes those. */
   readonly isThisRelease: boolean;
   term: Term;
   commit: LogIndex;
@@ -193,10 +193,9 @@ function summaryOf(main: StateMachine): Pick<Applied, 'hash' | 'databases' | 'pa
 
 /** Transaction steps have a separate quota of the same size as writes. Reads wait in two queues. */
 function overflow({ inside, isThisRelease }: Progress): string | null {
-  if (!isThisRelease) return null;
   const { proposals, reads } = inside.replica;
   const { limits } = inside.options;
-  const writes = proposals.pending - proposals.countOwnCommands();
+  const writes = proposals.pending - (isThisRelease ? proposals.countOwnCommands() : 0);
   if (writes > 2 * limits.maxPendingWrites)
     return `keeps ${writes} writes waiting, with maxPendingWrites ${limits.maxPendingWrites}`;
   if (reads.pending > 2 * limits.maxPendingReads)

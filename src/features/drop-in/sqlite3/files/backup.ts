@@ -111,8 +111,8 @@ export class Backup extends BaseEmitter {
   }
 
   async #write(connection: Connection): Promise<void> {
-    // With a snapshot already open, `FileBackup` does not block for one.
     const isOwn = !connection.inTransaction;
+    // With a snapshot already open, `FileBackup` does not block for one.
     await connection.execAsync('SAVEPOINT backup');
     let file: FileBackup | undefined;
     try {
