@@ -1,1 +1,9 @@
-export function listJobs(options: { minutes: string; seeds: string }): { campaign: string; name: string; args: string[]; docs?: string }[];
+export interface Job {
+  campaign: string;
+  name: string;
+  args: string[];
+  env?: Record<string, string>;
+  docs?: string;
+}
+
+export function listJobs(options: { minutes: string; seeds: string }): Job[];
