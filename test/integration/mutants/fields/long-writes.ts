@@ -4,6 +4,8 @@ import { type Mutant, nodes } from '../mutant.ts';
 const workloads = ['long-writes'];
 const swarm = { threads: 'all', learners: 0 } as const;
 const CALM = nodes({ workloads, faults: [], swarm });
+/** A follower with a thread adopts its own trial. One without applies the long command within its budget. */
+const REPLAYS = nodes({ workloads, faults: [], swarm: { ...swarm, threads: 'some' } });
 const FAILOVERS = nodes({ workloads, faults: ['deposed', 'transfer', 'reset'], swarm });
 
 /** `npm test` hunts the first. */
@@ -62,7 +64,7 @@ export const LONG_WRITES: readonly Mutant[] = [
     file: 'src/state-machine/database/database.ts',
     find: 'Math.ceil(fuel.used / LONG_FUEL_PER_STEP)',
     put: '0',
-    runs: CALM,
+    runs: REPLAYS,
   },
   {
     name: "FTS5's work at the commit uses no fuel",
