@@ -1,7 +1,7 @@
 /**
  * Some failures roll back a whole transaction that the originals would keep open. A program that catches the error, or gets
- * none, would commit its remaining statements one by one. They therefore fail until it has ended the transaction, begun
- * another, or asked whether one is open.
+ * none, would commit its remaining statements one by one. To the program, the transaction therefore stays open, and its
+ * reads and writes fail until the program ends it or begins another.
  */
 
 import { SQLITE } from '../../../wasm/sqlite/codes.ts';
@@ -21,8 +21,8 @@ const CAUSES = {
 
 export class AbortedTransaction {
   #cause: keyof typeof CAUSES | null = null;
-  /** The savepoint that opened the transaction, if the driver has ended that. */
-  #savepoint: string | null = null;
+  /** The savepoints of the program's latest transaction, outermost first. Null stands for its BEGIN. */
+  readonly #savepoints: (string | null)[] = [];
 
   /** Whether the program still takes a transaction for open that has been rolled back. */
   get isUnnoticed(): boolean {
@@ -31,7 +31,7 @@ export class AbortedTransaction {
 
   /** Called when the program learns that no transaction is open. */
   notice(): void {
-    this.#cause = this.#savepoint = null;
+    this.#cause = null;
   }
 
   /** Follows the error of a write that has ended its transaction. */
@@ -41,31 +41,39 @@ export class AbortedTransaction {
   }
 
   /** Follows the rollback of a transaction that the driver cannot continue. */
-  endedByDriver(openingSavepoint: string | null): void {
+  endedByDriver(): void {
     this.#cause = 'driver';
-    this.#savepoint = openingSavepoint;
   }
 
-  /** The program may not have seen an error yet, so its reads fail too: they would lack its writes. */
-  refuseIfEndedByDriver(): void {
-    if (this.#cause === 'driver') throw refusalAfter(this.#cause);
+  /** Precedes a read too, which would lack the transaction's writes. */
+  refuseIfUnnoticed(): void {
+    if (this.#cause === null) return;
+    const [what, remedy] = CAUSES[this.#cause];
+    const message = `${what} has rolled back the whole transaction, so this statement was not applied: run ROLLBACK, and ${remedy}`;
+    throw new SqliteFailure('SQLITE_ABORT_ROLLBACK', message, { outcome: 'not-applied' });
   }
 
-  /** Precedes a statement. Returns false for the ROLLBACK of that transaction, which has nothing left to do. */
-  admits(kind: Kind, savepoint: string = ''): boolean {
-    const cause = this.#cause;
-    if (cause === null) return true;
-    if (kind === 'write' || kind === 'local' || kind === 'savepoint') throw refusalAfter(cause);
-    if (kind === 'begin' || kind === 'commit' || kind === 'rollback') this.notice();
-    // As after its own rollbacks, SQLite then reports that there is no such savepoint.
-    if ((kind === 'release' || kind === 'rollbackTo') && savepoint === this.#savepoint)
-      this.notice();
+  /** Precedes a statement. Returns false if it succeeds with nothing left to do. */
+  admits(kind: Kind, savepoint: string): boolean {
+    if (this.#cause === null) return true;
+    const isToSavepoint = kind === 'release' || kind === 'rollbackTo';
+    const depth = isToSavepoint ? this.#savepoints.lastIndexOf(savepoint) : -1;
+    // Without this success, a script would not reach its RELEASE, and the name would hide an outer savepoint.
+    if (depth > 0) return false;
+    const endsIt = depth === 0 || kind === 'begin' || kind === 'commit' || kind === 'rollback';
+    if (!endsIt) this.refuseIfUnnoticed();
+    // As after its own rollbacks, SQLite then reports that there is no such savepoint, or nothing to commit.
+    this.notice();
     return kind !== 'rollback';
   }
-}
 
-function refusalAfter(cause: keyof typeof CAUSES): SqliteFailure {
-  const [what, remedy] = CAUSES[cause];
-  const message = `${what} has rolled back the whole transaction, so this statement was not applied: run ROLLBACK, and ${remedy}`;
-  return new SqliteFailure('SQLITE_ABORT_ROLLBACK', message, { outcome: 'not-applied' });
+  /** Follows a statement that has succeeded. */
+  follow(kind: Kind, savepoint: string, wasInTransaction: boolean): void {
+    const savepoints = this.#savepoints;
+    if (kind === 'begin' || kind === 'savepoint') {
+      if (!wasInTransaction) savepoints.length = 0;
+      savepoints.push(kind === 'begin' ? null : savepoint);
+    } else if (kind === 'release') savepoints.splice(savepoints.lastIndexOf(savepoint));
+    else if (kind === 'rollbackTo') savepoints.splice(savepoints.lastIndexOf(savepoint) + 1);
+  }
 }

@@ -160,8 +160,7 @@ export class DriverConnection implements Connection, StatementOwner {
 
   reportTransaction(): boolean {
     this.replicator?.endIfBroken();
-    this.aborted.notice();
-    return this.inTransaction;
+    return this.inTransaction || this.isAborted;
   }
 
   drainCursors(): void {
@@ -349,7 +348,7 @@ export class DriverConnection implements Connection, StatementOwner {
   writeDirectly<T>(write: () => T): T {
     const { replicator } = this;
     replicator?.endIfBroken();
-    this.aborted.admits('write');
+    this.aborted.refuseIfUnnoticed();
     if (replicator === null || this.isMemory) return write();
     if (this.local.build.isOfficial)
       throw needsPages('applyChangeset()', 'make the changes with SQL statements');
@@ -359,7 +358,7 @@ export class DriverConnection implements Connection, StatementOwner {
       runBlocking(replicator.expectUnknownWrites());
       const result = write();
       replicator.endIfBroken();
-      this.aborted.refuseIfEndedByDriver();
+      this.aborted.refuseIfUnnoticed();
       // A trigger may have rolled it back.
       if (isOwn && this.inTransaction) this.exec('COMMIT');
       return result;

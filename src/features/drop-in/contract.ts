@@ -30,9 +30,9 @@ export interface Connection {
   readonly isMemory: boolean;
   readonly isReadOnly: boolean;
   readonly inTransaction: boolean;
-  /** Whether writes fail because a transaction that the application takes for open has been rolled back. */
+  /** Whether statements fail because a transaction that the application takes for open has been rolled back. */
   readonly isAborted: boolean;
-  /** `inTransaction` for the application, which then knows of such a rollback. */
+  /** `inTransaction` for the application, to which an aborted transaction is still open. */
   reportTransaction(): boolean;
   /** Compiles the first statement from offset `from`. `statement` is null if only comments are left. */
   prepare(sql: string, from?: number): Prepared;

@@ -160,6 +160,17 @@ describe("SQLite's own rollback ends the transaction", () => {
     await expectEnded();
   });
 
+  test('in a function of a single write, which then fails', async () => {
+    define('writes', () => {
+      expect(() => db.connection.exec('INSERT INTO t (v) VALUES (zeroblob(3e9))')).toThrow('big');
+      return 0;
+    });
+    await expect(db.all('INSERT INTO t (v) VALUES (1) RETURNING writes()')).rejects.toMatchObject({
+      codeName: 'SQLITE_ABORT_ROLLBACK',
+    });
+    await expectEnded();
+  });
+
   test('in a direct write', async () => {
     const { local } = db.connection;
     await db.exec('BEGIN; INSERT INTO t (id, v) VALUES (1, 1)');

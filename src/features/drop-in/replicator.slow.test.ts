@@ -264,7 +264,8 @@ describe.each([
         codeName: 'SQLITE_ABORT',
         outcome: 'not-applied',
       });
-      expect(db.connection.reportTransaction()).toBe(false);
+      expect(db.connection.reportTransaction()).toBe(true);
+      await db.exec('ROLLBACK');
       await db.exec('INSERT INTO t (v) SELECT length(v) FROM other');
       expect(await stored()).toEqual([100_000]);
     });
@@ -362,10 +363,11 @@ describe.each([
       });
 
       test('and ends with the savepoint that opened it', async () => {
-        await db.exec('SAVEPOINT s; SAVEPOINT inside; INSERT INTO t (v) VALUES (1)');
+        await db.exec('SAVEPOINT s; SAVEPOINT s; INSERT INTO t (v) VALUES (1)');
         file.expire();
         await expect(db.all('SELECT * FROM other')).rejects.toThrow();
-        await expect(db.exec('ROLLBACK TO inside')).rejects.toMatchObject(ABORTED);
+        await db.exec('ROLLBACK TO s; RELEASE s');
+        await expect(db.exec('INSERT INTO t (v) VALUES (3)')).rejects.toMatchObject(ABORTED);
         await expect(db.exec('ROLLBACK TO S')).rejects.toThrow('no such savepoint');
         await db.exec('SAVEPOINT s; INSERT INTO t (v) VALUES (2); RELEASE s');
         expect(await stored()).toEqual([2]);

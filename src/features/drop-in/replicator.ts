@@ -225,7 +225,7 @@ export class Replicator implements TransactionOwner {
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
   open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
     this.#cursors.add(cursor);
-    this.#options.aborted.refuseIfEndedByDriver();
+    this.#options.aborted.refuseIfUnnoticed();
     for (const file of this.files) IndexMarks.of(this, file).refuseWrongIndexes(compiled);
     for (const { currentUpTo, pinned } of this.files)
       currentUpTo.set(cursor, this.transaction === null ? pinned!.index : null);
@@ -279,7 +279,7 @@ export class Replicator implements TransactionOwner {
 
   /** Runs any statement but a read to its end. */
   *run(source: Source, values: readonly BoundValue[]): Task<SqlValue[][]> {
-    this.#options.aborted.refuseIfEndedByDriver();
+    this.#options.aborted.refuseIfUnnoticed();
     const compiled = source();
     const { kind, facts, statement } = compiled;
     const { transaction } = this;
@@ -419,7 +419,7 @@ export class Replicator implements TransactionOwner {
       if (compiled.kind === 'rollback') aborted.notice();
     }
     // SQLite ignores some errors of reads.
-    aborted.refuseIfEndedByDriver();
+    aborted.refuseIfUnnoticed();
     return rows;
   }
 
@@ -539,9 +539,11 @@ export class Replicator implements TransactionOwner {
   #runAlone(source: Source, values: readonly BoundValue[]): () => SqlValue[][] {
     const { local } = this;
     const before = local.totalChanges;
+    const compiled = source();
     let finish: () => SqlValue[][];
     try {
-      const rows = this.#runRecorded(source(), values);
+      const rows = this.#runRecorded(compiled, values);
+      if (local.isAutocommit && compiled.kind !== 'vacuum') throw rolledBackInCallback();
       finish = () => rows;
     } catch (error) {
       // `OR FAIL` commits the rows before the failure.
@@ -636,7 +638,7 @@ export class Replicator implements TransactionOwner {
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       if (file.pinned !== null) this.drainCursors();
       // A cursor that fails ends the transaction.
-      if (transaction !== null) this.#options.aborted.refuseIfEndedByDriver();
+      if (transaction !== null) this.#options.aborted.refuseIfUnnoticed();
       if (transaction !== null && !this.#replay(transaction, file, next))
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       this.#hold(file, next);
@@ -648,7 +650,6 @@ export class Replicator implements TransactionOwner {
   #replay(transaction: LocalTransaction, moved: ConnectedFile, next: Snapshot): boolean {
     const { local } = this;
     const { applicationAuthorizer } = local;
-    const { openingSavepoint } = transaction;
     const settings = this.#readSettings();
     const runOn = (snapshot: Snapshot): number => {
       this.#rollBack();
@@ -667,7 +668,7 @@ export class Replicator implements TransactionOwner {
       return isSame;
     } catch (error) {
       this.#end();
-      this.#options.aborted.endedByDriver(openingSavepoint);
+      this.#options.aborted.endedByDriver();
       throw error;
     } finally {
       local.applicationAuthorizer = applicationAuthorizer;
@@ -696,7 +697,7 @@ export class Replicator implements TransactionOwner {
   #end(): void {
     const { local, transaction } = this;
     if (transaction !== null && !this.isImplicit && this.#hasFailed)
-      this.#options.aborted.endedByDriver(transaction.openingSavepoint);
+      this.#options.aborted.endedByDriver();
     try {
       // Cursors continue only on pages that the cluster has.
       const isLost = (file: ConnectedFile): boolean =>

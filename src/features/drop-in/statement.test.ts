@@ -1,4 +1,5 @@
 /** Memory connections have no replicator. `test/compat/upgrade/sqlite-changes.test.ts` covers the cluster's databases. */
+import { inspect } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { Database } from './better-sqlite3/database.ts';
 import { DatabaseSync } from './node-sqlite/database.ts';
@@ -17,16 +18,38 @@ test.each<[string, (db: DatabaseSync) => unknown]>([
   ['ROLLBACK', (db) => db.exec('ROLLBACK')],
   ['a failed COMMIT', (db) => expect(() => db.exec('COMMIT')).toThrow('no transaction')],
   ['another transaction', (db) => db.exec('BEGIN; COMMIT')],
-  ['a look at isTransaction', (db) => expect(db.isTransaction).toBe(false)],
-])('after SQLITE_TOOBIG has ended a transaction, writes fail until %s', (_, notice) => {
+])('after SQLITE_TOOBIG has ended a transaction, statements fail until %s', (_, notice) => {
   const db = open();
   db.exec('BEGIN; INSERT INTO t VALUES (1)');
   expect(() => db.exec(OVERSIZED)).toThrow('too big');
-  expect(db.prepare('SELECT a FROM t').all()).toEqual([]);
+  expect(db.isTransaction).toBe(true);
+  expect(() => db.prepare('SELECT a FROM t').all()).toThrow('run ROLLBACK');
   expect(() => db.exec(NEXT)).toThrow('run ROLLBACK');
   notice(db);
+  expect(db.isTransaction).toBe(false);
   db.exec(NEXT);
   expect(db.prepare('SELECT a FROM t').all()).toEqual([{ a: 2 }]);
+});
+
+test('the savepoint that opened it ends such a transaction, and an inner one of that name does not', () => {
+  const db = open();
+  db.exec('BEGIN; SAVEPOINT s; COMMIT');
+  db.exec('SAVEPOINT s; INSERT INTO t VALUES (1); SAVEPOINT s; RELEASE s; SAVEPOINT s');
+  expect(() => db.exec(OVERSIZED)).toThrow('too big');
+  db.exec('ROLLBACK TO s; RELEASE s');
+  expect(() => db.exec(NEXT)).toThrow('run ROLLBACK');
+  expect(() => db.exec('RELEASE s')).toThrow('no such savepoint');
+  db.exec(NEXT);
+  expect(db.prepare('SELECT a FROM t').all()).toEqual([{ a: 2 }]);
+});
+
+test('logging the connection does not end such a transaction', () => {
+  const db = new Database(':memory:');
+  onTestFinished(() => void db.close());
+  db.exec('CREATE TABLE t (a); BEGIN');
+  expect(() => db.exec(OVERSIZED)).toThrow('too big');
+  expect(inspect(db)).toContain('inTransaction: true');
+  expect(() => db.exec(NEXT)).toThrow('run ROLLBACK');
 });
 
 test('other errors, and SQLITE_TOOBIG outside a transaction, do not affect later writes', () => {

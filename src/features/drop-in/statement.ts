@@ -89,13 +89,14 @@ export class DriverStatement implements Statement, Cursor {
   }
 
   start(values: readonly BoundValue[]): void {
-    const wasInTransaction = this.#writesInTransaction;
+    const wasInTransaction = this.#isInTransaction;
     try {
       if (this.#mayLackLock) runBlocking(this.#owner.replicator!.confirmLocks());
       if (!this.#tryStart(values)) runBlocking(this.#start(values));
     } catch (error) {
       throw this.#failed(error, wasInTransaction);
     }
+    this.#succeeded(wasInTransaction);
   }
 
   startAsync(values: readonly BoundValue[]): Promise<void> {
@@ -103,13 +104,14 @@ export class DriverStatement implements Statement, Cursor {
   }
 
   async #startAsync(values: readonly BoundValue[]): Promise<void> {
-    const wasInTransaction = this.#writesInTransaction;
+    const wasInTransaction = this.#isInTransaction;
     try {
       if (this.#mayLackLock) await runAsync(this.#owner.replicator!.confirmLocks());
       if (!this.#tryStart(values)) await runAsync(this.#start(values));
     } catch (error) {
       throw this.#failed(error, wasInTransaction);
     }
+    this.#succeeded(wasInTransaction);
   }
 
   /** ROLLBACK needs no lock. COMMIT checks it later, so that its failure ends the transaction. */
@@ -118,14 +120,20 @@ export class DriverStatement implements Statement, Cursor {
     return this.#owner.replicator?.holdsLocks === false && kind !== 'rollback' && kind !== 'commit';
   }
 
-  get #writesInTransaction(): boolean {
-    const { kind } = this.#compiled;
-    return (kind === 'write' || kind === 'local') && this.#owner.inTransaction;
+  /** False for a read, which cannot end a transaction. */
+  get #isInTransaction(): boolean {
+    return this.#compiled.kind !== 'read' && this.#owner.inTransaction;
+  }
+
+  #succeeded(wasInTransaction: boolean): void {
+    const { kind, facts } = this.#compiled;
+    this.#owner.aborted.follow(kind, facts.savepoint, wasInTransaction);
   }
 
   #failed(error: unknown, wasInTransaction: boolean): unknown {
     this.#owner.replicator?.endIfBroken();
-    if (wasInTransaction && !this.#owner.inTransaction) this.#owner.aborted.endedBy(error);
+    const isEnded = wasInTransaction && !this.#owner.inTransaction;
+    if (isEnded && this.#compiled.facts.control === null) this.#owner.aborted.endedBy(error);
     return asFailure(error);
   }
 
@@ -138,6 +146,7 @@ export class DriverStatement implements Statement, Cursor {
     const { kind, facts } = this.#compiled;
     this.#values = values;
     if (kind === 'read') {
+      this.#owner.aborted.refuseIfUnnoticed();
       if (replicator !== null && (this.#concernsFile || !replicator.tryRead())) return false;
       if (!this.#isVerified) return false;
       this.#open(values);

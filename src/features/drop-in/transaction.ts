@@ -118,11 +118,6 @@ export abstract class LocalTransaction {
     this.hasResults = true;
   }
 
-  /** Null if BEGIN has opened it. */
-  get openingSavepoint(): string | null {
-    return this.#isOpenedByBegin ? null : (this.#savepoints[0]?.name ?? null);
-  }
-
   /** Whether the statement would commit this transaction. */
   isEndedBy({ kind, facts }: Compiled): boolean {
     if (kind !== 'release') return kind === 'commit';

@@ -121,9 +121,9 @@ export class Backup extends BaseEmitter {
       while (file.copy(PAGES_PER_TURN).remainingPages > 0) await setImmediate();
     } finally {
       file?.close();
-      // Only the program may take note of the rollback of its own transaction.
-      const isOpen = isOwn ? connection.reportTransaction() : connection.inTransaction;
-      if (isOpen) await connection.execAsync('RELEASE backup');
+      // Only the program may end its own transaction.
+      if (connection.reportTransaction())
+        await connection.execAsync(isOwn && connection.isAborted ? 'ROLLBACK' : 'RELEASE backup');
     }
   }
 
