@@ -15,7 +15,7 @@ import { startCluster } from '../../../support/file-application.ts';
 import { eventually, ProcessCluster, patientClient } from '../../../support/process-cluster.ts';
 
 ensureBuilt();
-vi.setConfig({ testTimeout: 120_000 });
+vi.setConfig({ testTimeout: ciOrCampaign(120_000, 900_000) });
 
 const SECRET = 'a secret of the test cluster';
 const UNTIL_LEASED = 'do current(self.file), pause(5); while (!self.file.isCurrent());';

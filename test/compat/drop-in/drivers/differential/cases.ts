@@ -15,6 +15,7 @@ const COMMON = {
     $.a.prepare('UPDATE t SET b = b RETURNING a').run()
     void ($.s = $.a.prepare('SELECT * FROM t'))
     [$.s.get(), void $.a.exec('ALTER TABLE t ADD c DEFAULT 7'), $.s.get()]
+    $.a.prepare('SELECT ? AS a, typeof(?) AS b').get(-0, -0)
     $.a.prepare('SELECT ? AS a').get(Buffer.alloc(70000, 1)).a.length`,
   scripts: lines`
     $.a.prepare('')
