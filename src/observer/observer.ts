@@ -575,6 +575,17 @@ export class Observer implements FeedersEvents, ApplierDeps {
     );
   }
 
+  /** Like `checkpoint`, but does not join the running one, which may lack the latest entries. */
+  checkpointLatest(done: (error: QuorliteError | null) => void): void {
+    const take = (): void => {
+      if (this.#stopped) done(new QuorliteError('SHUTTING_DOWN', 'this observer has stopped'));
+      else this.checkpoint(done);
+    };
+    // The other callbacks of the running checkpoint expect that none is running.
+    if (this.store.running) this.store.whenIdle(() => this.platform.timers.soon(take));
+    else this.checkpoint(done);
+  }
+
   /** Called periodically. */
   considerErasure(): void {
     const isSettled = this.catchUp.isUsable && this.#resync.progress === null;

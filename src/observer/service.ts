@@ -539,7 +539,7 @@ class Service implements ObserverService, ObserverDeps {
 
   checkpoint(done: Callback<{ index: LogIndex; bytes: number }>): void {
     const { index } = this.#observer.machine.applied;
-    this.#observer.checkpoint((error) => {
+    this.#observer.checkpointLatest((error) => {
       if (error) done(error, null);
       else done(null, { index, bytes: this.#options.storage.snapshots.bytes });
     });
@@ -618,7 +618,7 @@ class Service implements ObserverService, ObserverDeps {
     this.#follower?.close(part);
     void this.#cluster.close().then(part);
     if (this.#failure) part();
-    else this.#observer.checkpoint(part);
+    else this.#observer.checkpointLatest(part);
   }
 
   /** The state machine is closed only after a running checkpoint has finished. */

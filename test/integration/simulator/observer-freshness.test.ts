@@ -99,6 +99,28 @@ describe('a restarted observer', () => {
     return clientOf(observer);
   }
 
+  test.each(['shutdown', 'checkpoint'] as const)(
+    'has all that it had at its %s, although an older checkpoint was running',
+    async (call) => {
+      const { cluster, db } = await withHistory('running checkpoint');
+      const observer = new VirtualObserver(cluster);
+      await clientOf(observer).ready();
+      await db.execute(INSERT);
+      observer.converge();
+      observer.process.disk.syncMs = [100, 100];
+      let isOlderStored = false;
+      observer.service.checkpoint(() => (isOlderStored = true));
+      await db.execute(INSERT);
+      expect(await clientOf(observer).query(COUNT)).toEqual([{ n: 3 }]);
+      expect(isOlderStored).toBe(false);
+      expect(await new Promise((resolve) => observer.service[call](resolve))).toBeNull();
+      observer.kill();
+      cluster.world.network.isolate(observer.process.name);
+      observer.restart();
+      expect(await clientOf(observer).query(COUNT, [], STALE)).toEqual([{ n: 3 }]);
+    },
+  );
+
   test('catches up before session reads and ready, but not before stale reads', async () => {
     const local = await restarted('online', false);
     const results = await Promise.all([
