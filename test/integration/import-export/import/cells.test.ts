@@ -76,7 +76,10 @@ async function loadEach(...args: Parameters<typeof loadAll>): Promise<Outcome> {
   const table = JSON.stringify(args.slice(1));
   // For JSON, a value that does not fit `types` is a note.
   const invalid = /\d+: .* is not a valid \w+$/.exec(csv.error ?? '');
+  // So is a string with a comma, because JSON has a type for it.
+  const ambiguous = /: (".*") in column .* is ambiguous: the comma/.exec(csv.error ?? '');
   if (invalid) expect(json.notes, table).toContain(invalid[0]);
+  else if (ambiguous) expect(json.rows?.join(), table).toContain(`'${JSON.parse(ambiguous[1]!)}'`);
   else expect(json, table).toEqual(csv);
   expect(xlsx, table).toEqual(csv);
   return csv;
