@@ -3,11 +3,13 @@
  * A restore into the running cluster must be atomic, match the outcome that its caller saw, and
  * change no other database.
  */
+
 import type { Client } from '../../../client/contract.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import { DRAFT } from '../../../state-machine/modules/databases.ts';
 import { restore } from '../../../state-machine/steps/restore/state.ts';
 import { type Outcome, QuorliteError } from '../../../util/error.ts';
+import { HAS_SHARING } from '../../../wire/action-tables.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { Violation } from '../contract.ts';
@@ -25,6 +27,8 @@ export class RestoreDrill {
   #target: LogIndex = 0;
   #before: LogIndex = 0;
   #outcome: Outcome = 'unknown';
+  /** A restore keeps a newer sharing definition, so its pages may then be those of no index. */
+  #mayKeepSharing = false;
 
   constructor(cluster: Cluster, invariants: Invariants, client: Client, random: Random) {
     this.#cluster = cluster;
@@ -44,6 +48,7 @@ export class RestoreDrill {
     this.#target = this.#random.between(from.index, to.index);
     if (this.#pagesAt(this.#target) === undefined) this.#target = newest;
     this.#before = written;
+    this.#mayKeepSharing = (await this.#client.query(HAS_SHARING)).length > 0;
     for (const index of [newest, this.#target]) {
       const { hash } = await backups.verify({ index });
       const had = this.#invariants.hashAt(index);
@@ -53,7 +58,9 @@ export class RestoreDrill {
   }
 
   async restore(): Promise<void> {
-    await this.#client.backups.restore({ index: this.#target, timeoutMs: TIMEOUT_MS });
+    const options = { index: this.#target, timeoutMs: TIMEOUT_MS };
+    const { warnings } = await this.#client.backups.restore(options);
+    this.#mayKeepSharing = warnings.some((one) => one.includes('sharing definition stays'));
     this.#outcome = 'applied';
     this.#cluster.run.count('backups restored');
   }
@@ -107,8 +114,11 @@ export class RestoreDrill {
         throw new Violation(`the restore of another database changed ${name}`);
     }
     const pages = this.#pagesAt(last);
-    const isRestored = pages === this.#pagesAt(this.#target) && this.#outcome !== 'not-applied';
-    const isUntouched = pages === this.#pagesAt(this.#before) && this.#outcome !== 'applied';
+    const isAsBefore = pages === this.#pagesAt(this.#before);
+    const isAsTarget =
+      pages === this.#pagesAt(this.#target) || (this.#mayKeepSharing && !isAsBefore);
+    const isRestored = isAsTarget && this.#outcome !== 'not-applied';
+    const isUntouched = isAsBefore && this.#outcome !== 'applied';
     if (isRestored || isUntouched) return;
     const known = `${this.#pagesAt(this.#target)} at index ${this.#target}, ${this.#pagesAt(this.#before)} before`;
     throw new Violation(
