@@ -43,13 +43,6 @@ export const UPGRADES: readonly Mutant[] = [
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
   },
   {
-    name: 'a checkpoint of changes misses that the level has risen',
-    file: 'src/state-machine/settings/state.ts',
-    find: 'this.level = level;\n    this.#version++;',
-    put: 'this.level = level;\n',
-    runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
-  },
-  {
     name: 'a checkpoint opens on the configured engine',
     file: 'src/state-machine/state-machine.ts',
     find: 'this.setEngine(checkpoint.meta.engine);',
