@@ -82,7 +82,7 @@ async function importIntoLocalD1(folder, rows) {
   writeFileSync(join(folder, 'wrangler.json'), JSON.stringify({ name: 'app', d1_databases }));
   const wrangler = (...flags) =>
     run(
-      join(TOOLS, 'node/bin/node'),
+      process.execPath,
       [join(TOOLS, 'wrangler/bin/wrangler.js'), 'd1', 'execute', 'app', '--local', ...flags],
       {
         cwd: folder,
