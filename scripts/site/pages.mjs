@@ -42,8 +42,8 @@ export function movedPages() {
 }
 
 /**
- * One group for each section of docs/README.md, or for each index that the section links to. A page is listed in the first
- * group that has it.
+ * One group for the pages of each section of docs/README.md, and one for each index that the section links to. A page is
+ * listed in the first group that has it.
  */
 export function sidebar() {
   const listed = new Set(['contents.md']);
@@ -51,14 +51,16 @@ export function sidebar() {
     links.filter(({ page }) => !listed.has(page) && listed.add(page)).map(itemOf);
   const [, ...sections] = read(INDEX).split(/^## /m);
   const groups = sections.flatMap((section) => {
-    const links = linksIn(section, INDEX);
-    if (!links.every(({ path }) => /^docs\/.*\/README\.md$/.test(path)))
-      return [{ text: section.split('\n')[0], items: itemsOf(links) }];
+    const { pages = [], indexes = [] } = Object.groupBy(linksIn(section, INDEX), ({ path }) =>
+      /^docs\/.*\/README\.md$/.test(path) ? 'indexes' : 'pages',
+    );
+    const own = pages.length > 0 ? [{ text: section.split('\n')[0], items: itemsOf(pages) }] : [];
     // The links outside an index's tables lead to the pages of other groups.
-    return links.map((index) => {
+    const ofIndexes = indexes.map((index) => {
       const rows = read(index.path).match(/^\|.*/gm).join('\n');
       return { ...itemOf(index), items: itemsOf(linksIn(rows, index.path)) };
     });
+    return [...own, ...ofIndexes];
   });
   return groups.map((group) => ({ ...group, collapsed: 'link' in group }));
 }
