@@ -24,6 +24,7 @@ const NEWEST = {
   'test/compat/orms': 'drizzle-kit',
   'test/compat/protocols': '@libsql/client',
   'test/compat/drop-in/sqlite3': 'knex sequelize typeorm',
+  'test/compat/test-runners': 'jest',
 };
 /** The guides also name versions that are not the latest: Drizzle 1.0, and the Deno of Deno Deploy. */
 const LOCKED = ['test/compat/orms/drizzle-1', 'test/compat/edge'];
