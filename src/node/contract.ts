@@ -130,6 +130,10 @@ export interface QueryRequest extends FreshRequest {
   readonly client?: ReadClient | undefined;
   /** The name of the caller's token, for the list of running statements. */
   readonly token?: string | undefined;
+  /** The id of the caller's stored token. A leader that runs the read for a follower checks that it is still valid. */
+  readonly tokenId?: string | undefined;
+  /** The caller completes the result from this node's state, so no other node may run the read. */
+  readonly staysHere?: true | undefined;
 }
 
 export interface QueryResult {

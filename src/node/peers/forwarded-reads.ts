@@ -3,7 +3,7 @@
  * its trial run, so it can serve them immediately. Responses travel as outcomes, which are encoded in slices and wait
  * for a full connection. The writes of `leader-relay.ts` take the same route.
  */
-import { tokens } from '../../state-machine/modules/tokens.ts';
+import { storedToken, tokenEnded, tokens } from '../../state-machine/modules/tokens.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
@@ -207,6 +207,8 @@ export class FollowerReads {
     this.#open.set(id, running);
     running.cancel = service.query(request, (error, result) => {
       this.#open.delete(id);
+      const refusal = this.#tokenError(request);
+      if (refusal) return this.#respond(id, refusal, null);
       let response: Response | null = result;
       try {
         // The follower's schema may be older.
@@ -226,13 +228,14 @@ export class FollowerReads {
     const opening = { cancel: (): void => {} };
     this.#open.set(id, opening);
     opening.cancel = this.#node.service.stream(request, (error, stream) => {
-      if (stream) this.#open.set(id, { stream, cancel: () => stream.close() });
-      else this.#open.delete(id);
-      this.#respond(
-        id,
-        error,
-        stream && { columns: stream.columns, rows: [], index: stream.index },
-      );
+      const refusal = this.#tokenError(request) ?? error;
+      if (refusal) {
+        stream?.close();
+        this.#open.delete(id);
+        return this.#respond(id, refusal, null);
+      }
+      this.#open.set(id, { stream: stream!, cancel: () => stream!.close() });
+      this.#respond(id, null, { columns: stream!.columns, rows: [], index: stream!.index });
     });
   }
 
@@ -246,6 +249,16 @@ export class FollowerReads {
       if (error || isLast) this.#open.delete(of);
       this.#respond(id, error, { columns: stream.columns, rows, index: stream.index, isLast });
     });
+  }
+
+  /**
+   * The follower checks a token in its own state, which is older than the one that the read saw here. Below `minIndex`,
+   * a missing token may be newer than this node's state, and the read has seen nothing that the follower lacks.
+   */
+  #tokenError({ tokenId, minIndex = 0 }: QueryRequest): QuorliteError | null {
+    const { applyWaiters, stateMachine } = this.#node.replica;
+    if (tokenId === undefined || applyWaiters.applied < minIndex) return null;
+    return storedToken(stateMachine.main, tokenId) ? null : tokenEnded();
   }
 
   #respond(id: number, error: QuorliteError | null, response: Response | null): void {

@@ -1,7 +1,7 @@
 /** The components that a node creates when its first peer connects. It gets them through `peer-code.ts`. */
 
 import { QuorliteError } from '../../util/error.ts';
-import type { NodeService } from '../contract.ts';
+import type { NodeService, QueryRequest } from '../contract.ts';
 import { LeaderPriority } from '../members/leader-priority.ts';
 import type { Node } from '../node.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
@@ -57,9 +57,15 @@ export class Peering {
     const { leader } = this.#node.replica.raft;
     const reads = this.traffic.leaderReads;
     return {
-      query: (request, done) => reads.query(leader, request, done),
-      stream: (request, done) => reads.stream(leader, request, done),
+      query: (request, done) => reads.query(leader, this.#notBeforeApplied(request), done),
+      stream: (request, done) => reads.stream(leader, this.#notBeforeApplied(request), done),
     };
+  }
+
+  /** A new leader may have applied less than this node, and would then not know the read's token. */
+  #notBeforeApplied(request: QueryRequest): QueryRequest {
+    const { applied } = this.#node.replica.applyWaiters;
+    return { ...request, minIndex: Math.max(request.minIndex ?? 0, applied) };
   }
 
   /** Reports to the leader that the callers of these forwarded writes have stopped waiting. */

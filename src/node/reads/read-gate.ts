@@ -347,7 +347,7 @@ export class ReadGate {
     const since = deps.now();
     // A `maxLagMs` read is about this node's own state.
     const mayWaitLong = maxLagMs === Infinity;
-    const mayDetour = mayWaitLong && done !== undefined;
+    const mayDetour = mayWaitLong && done !== undefined && !(request as QueryRequest).staysHere;
     const waiting: Waiting = {
       owner,
       database: share,

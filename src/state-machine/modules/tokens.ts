@@ -9,6 +9,7 @@ import { type DatabaseId, MAIN, noSuchDatabase } from '../../wire/databases.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { CREATE, LIST, REVOKE } from '../../wire/modules/tokens.ts';
 import type { BoundValue } from '../../wire/value.ts';
+import type { StateMachine } from '../contract.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, jsonIn, listIn } from './arguments.ts';
 import { jsonResult, type Operate, type RecordModule } from './contract.ts';
@@ -107,6 +108,14 @@ function nameIn(name: BoundValue | undefined): string {
 
 function entryOf({ name, id, grant, createdAt, expiresAt }: StoredToken): object {
   return { name, id, ...grant, createdAt, expiresAt };
+}
+
+/** The token with this id in the applied state, unless it was revoked or has expired. */
+export function storedToken(
+  { modules, elapsed }: StateMachine,
+  id: string,
+): StoredToken | undefined {
+  return modules?.recordsIfAny(tokens)?.committed(id, elapsed);
 }
 
 export function tokenEnded(): QuorliteError {

@@ -6,7 +6,7 @@
 
 import type { MemberState, NodeService } from '../../../node/contract.ts';
 import type { Platform } from '../../../platform/contract.ts';
-import { type StoredToken, tokens } from '../../../state-machine/modules/tokens.ts';
+import { type StoredToken, storedToken, tokens } from '../../../state-machine/modules/tokens.ts';
 import { QuorliteError } from '../../../util/error.ts';
 
 /** A node that lags by more than this may have missed a revocation. */
@@ -42,8 +42,7 @@ export class TokenTable {
   }
 
   get(id: string): StoredToken | undefined {
-    const { modules, elapsed } = this.#node.replica.stateMachine.main;
-    return modules?.recordsIfAny(tokens)?.committed(id, elapsed);
+    return storedToken(this.#node.replica.stateMachine.main, id);
   }
 
   /** Calls `run` whenever the tokens change. Returns an unsubscribe function. */

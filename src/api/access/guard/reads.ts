@@ -1,6 +1,7 @@
 /**
- * Access checks for reads: rate limit, scopes and queueing. Validity is checked again before rows
- * are returned, so a read that ran after a revocation reveals nothing.
+ * Access checks for reads: rate limit, scopes and queueing. Validity is checked again before rows or an error are
+ * returned, so a read that ran after a revocation reveals nothing. An error can quote a row. If the leader runs the
+ * read, it also checks the token, because this node may not have applied the revocation.
  */
 
 import type {
@@ -39,8 +40,8 @@ export function guardedQuery(guard: Guard): NodeService['query'] {
     service.query(request, (error, result) => {
       let visible: QueryResult | null = null;
       const refusal =
-        error ??
         validityError(guard) ??
+        error ??
         thrownBy(() => void (visible = visibleResult(guard, request, result!)));
       done(refusal, visible);
     });
@@ -52,7 +53,10 @@ export function guardedStream(guard: Guard): NodeService['stream'] {
   const run: Run<QueryStream> = (request, done) =>
     guard.context.service.stream(request, (error, stream) => {
       let guarded: QueryStream | null = null;
-      const refusal = error ?? thrownBy(() => void (guarded = whileValid(guard, request, stream!)));
+      const refusal =
+        validityError(guard) ??
+        error ??
+        thrownBy(() => void (guarded = whileValid(guard, request, stream!)));
       if (refusal) stream?.close();
       done(refusal, guarded);
     });
@@ -103,6 +107,8 @@ function read<T>(
       scope: guard.readScope,
       owner: guard.poolOwner,
       token: share ? guard.holder.name : undefined,
+      tokenId: guard.holder.kind === 'token' ? guard.holder.id : undefined,
+      staysHere: listsOwnDatabases(guard, given) || undefined,
       deadlineMs: limits.timeMs,
       maxRows: limits.rows
         ? Math.min(limits.rows, given.maxRows ?? defaults.maxReadRows)
@@ -193,13 +199,17 @@ function visibleResult(guard: Guard, request: QueryRequest, result: QueryResult)
     return result;
   }
   if (request.sql === CHANGES.name) return { ...result, rows: changesFor(guard, request, rows) };
-  if (request.sql === LIST_DATABASES.name && !guard.databases.opensAll)
-    return { ...result, rows: databasesFor(guard, request) };
+  if (listsOwnDatabases(guard, request)) return { ...result, rows: databasesFor(guard, request) };
   if (!guard.isBounded) return result;
   if (request.sql === EVENTS.name) return { ...result, rows: boundedEvents(rows, guard.limits) };
   const error = guard.tooLarge([{ rows }], 'not-applied');
   if (error !== null) throw error;
   return result;
+}
+
+/** Such a list is made from this node's catalog. */
+function listsOwnDatabases({ databases }: Guard, { call, sql }: QueryRequest): boolean {
+  return call === true && sql === LIST_DATABASES.name && !databases.opensAll;
 }
 
 function databasesFor(guard: Guard, { params = [] }: QueryRequest): Rows {
@@ -246,7 +256,7 @@ function whileValid(guard: Guard, request: QueryRequest, stream: QueryStream): Q
       isPending = true;
       stream.next(maxRows, (error, rows, done) => {
         isPending = false;
-        const refusal = error ? null : validityError(guard);
+        const refusal = validityError(guard);
         if (error || done) release();
         // The stream was audited as OK when it opened.
         if (error) guard.audit('all', request, error, request.database);

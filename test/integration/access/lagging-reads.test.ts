@@ -1,0 +1,139 @@
+/** Reads with a stored token at a follower that has not applied the latest entries, in virtual time. */
+
+import { describe, expect, test } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
+import type { TokenOptions } from '../../../src/client/modules/tokens.ts';
+import type { Node } from '../../../src/node/node.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
+import { EVENTS } from '../../../src/wire/modules/topics/operations.ts';
+import { all, codeOf, first, gateAt, secured } from '../../support/access.ts';
+
+const SCHEMA = "CREATE TABLE t (a); INSERT INTO t VALUES ('confidential')";
+/** Its error quotes the row. */
+const FAILING = "SELECT json_extract('{}', a) FROM t";
+const READER: TokenOptions = { rights: ['read'] };
+
+const READS: { [name: string]: (db: Client) => Promise<unknown> } = {
+  query: (db) => db.query('SELECT a FROM t'),
+  stream: (db) => all(db.stream('SELECT a FROM t')),
+  'query that fails': (db) => db.query(FAILING),
+  'stream that fails': (db) => all(db.stream(FAILING)),
+  counter: (db) => db.counter('visits').get(),
+  'live query': (db) => first(db.live('SELECT a FROM t')),
+  cache: (db) => db.cache('pages').get('home'),
+};
+
+/** The follower applies nothing until `resume`, and has begun to forward its reads to the leader. */
+async function withLaggingFollower(grant: TokenOptions = READER) {
+  const { cluster, pass } = await secured('lagging reads', SCHEMA);
+  const leader = cluster.leader()!;
+  const late = cluster.alive.find((member) => member !== leader)!;
+  const { replica, availability } = late.service.inside as Node;
+  const admin = cluster.embedded(leader.id);
+  const { token } = await admin.tokens.create('app', grant);
+  const db = cluster.connect([late.id], { token, followLeader: false });
+  const { service } = await gateAt(late).admit(token);
+  await db.query('SELECT 1');
+  replica.awaitCheckpoint();
+  await admin.execute('CREATE TABLE later (a)');
+  while (!availability.isCatchingUp) await pass(100);
+  return { admin, db, service, pass, resume: () => replica.throttleApplying(0) };
+}
+
+describe('at a follower that forwards its reads', () => {
+  test.each(Object.keys(READS))('a %s is refused after the revocation', async (name) => {
+    const { admin, db, resume } = await withLaggingFollower();
+    expect(await codeOf(READS[name]!(db))).toBe(name.endsWith('fails') ? 'SQL_ERROR' : 'OK');
+    await admin.tokens.revoke('app');
+    expect(await codeOf(READS[name]!(db))).toBe('UNAUTHENTICATED');
+    resume();
+  });
+
+  test("an administrator's token is refused too", async () => {
+    const { admin, db, resume } = await withLaggingFollower({ rights: ['admin'] });
+    await admin.tokens.revoke('app');
+    expect(await codeOf(db.query('SELECT a FROM t'))).toBe('UNAUTHENTICATED');
+    resume();
+  });
+
+  test('a read that waits on the leader gets no event that follows the revocation', async () => {
+    const { admin, service, pass, resume } = await withLaggingFollower();
+    const { index } = await admin.notify('news', 'public');
+    const poll = {
+      call: true,
+      sql: EVENTS.name,
+      params: ['news', `${index}`, 3000],
+      timeoutMs: 5000,
+    };
+    const error = new Promise((done) =>
+      service.query({ ...poll, consistency: 'linearizable' }, done),
+    );
+    await pass(200);
+    await admin.tokens.revoke('app');
+    await admin.notify('news', 'confidential');
+    expect(await error).toMatchObject({ code: 'UNAUTHENTICATED' });
+    resume();
+  });
+
+  test("another token's revocation does not affect a read", async () => {
+    const { admin, db, resume } = await withLaggingFollower();
+    await admin.tokens.create('other', READER);
+    await admin.tokens.revoke('other');
+    expect(await db.query('SELECT * FROM later')).toEqual([]);
+    resume();
+  });
+
+  test("the list of a token's databases has one that the follower lacked", async () => {
+    const grant: TokenOptions = { rights: ['read'], databases: ['main', 'shop-*'] };
+    const { admin, db, pass, resume } = await withLaggingFollower(grant);
+    await admin.databases.create('shop-1');
+    const listed = db.databases.list();
+    await pass(200);
+    resume();
+    expect((await listed).map(({ name }) => name)).toEqual(['main', 'shop-1']);
+  });
+});
+
+test('a new leader that has not applied a token does not refuse it for a follower', async () => {
+  const { cluster, pass } = await secured('lagging leader', SCHEMA);
+  const former = cluster.leader()!;
+  const [late, next] = cluster.alive.filter((member) => member !== former);
+  const [ofLeader, ofLate] = [next!, late!].map(({ service }) => service.inside as Node);
+  await pass(100);
+  ofLeader!.replica.awaitCheckpoint();
+  const { token } = await cluster.embedded(former.id).tokens.create('app', READER);
+  const { service } = await gateAt(late!).admit(token);
+  ofLate!.replica.awaitCheckpoint();
+  await new Promise((done) => former.service.admin({ op: 'transfer', to: next!.id }, 5000, done));
+  while (!ofLate!.availability.isCatchingUp) await pass(100);
+  expect(cluster.leader()).toBe(next);
+  const error = new Promise((done) =>
+    service.query({ sql: 'SELECT 1', consistency: 'linearizable', timeoutMs: 5000 }, done),
+  );
+  await pass(100);
+  expect(ofLeader!.replica.reads.pending).toBe(1);
+  ofLeader!.replica.reads.failUnapplied(new QuorliteError('NOT_READY', 'the disk hangs'));
+  await pass(100);
+  for (const node of [ofLeader, ofLate]) node!.replica.throttleApplying(0);
+  expect(await error).toBeNull();
+});
+
+test.each([
+  ['query', FAILING],
+  ['stream', 'SELECT * FROM missing'],
+  ['stream', 'SELECT * FROM t'],
+] as const)('a %s that waited for the revocation reveals nothing: %s', async (method, sql) => {
+  const { cluster } = await secured('waiting reads', SCHEMA);
+  const leader = cluster.leader()!;
+  const late = cluster.alive.find((member) => member !== leader)!;
+  const { replica } = late.service.inside as Node;
+  const admin = cluster.embedded(leader.id);
+  const { service } = await gateAt(late).admit((await admin.tokens.create('app', READER)).token);
+  replica.awaitCheckpoint();
+  await admin.tokens.revoke('app');
+  const error = new Promise((done) =>
+    service[method]({ sql, consistency: 'linearizable', timeoutMs: 5000 }, done),
+  );
+  cluster.world.after(50, () => replica.throttleApplying(0));
+  expect(await error).toMatchObject({ code: 'UNAUTHENTICATED' });
+});
