@@ -20,6 +20,8 @@ export interface RouteDescription<B = unknown> {
   readonly access: 'open' | 'page' | Right;
   /** The `sync` right is enough too, because the handler checks each part of the request. */
   readonly admitsSync?: boolean | undefined;
+  /** The handler acts outside the log, or shows entries that this node has not applied, so a revocation must be ruled out first. */
+  readonly confirmsToken?: boolean | undefined;
   /** Extracts the token from a request. Default: `Authorization: Bearer`. */
   token?(request: ApiRequest): string | null;
   /**

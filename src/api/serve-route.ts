@@ -70,6 +70,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
       if (route.access !== 'open') origin = admitOrigin(api, request);
       const admitted = role && admit(api, route, served);
       const caller = admitted instanceof Promise ? await admitted : admitted;
+      if (route.confirmsToken) await caller!.learnRevocations?.();
       if (caller?.isSyncOnly && route.admitsSync) caller.needs('sync', name, database);
       else caller?.needs(route.hrana1 ? 'read' : role!, name, database);
       const parent = endpoint.traces ? traceOf(request) : null;

@@ -49,6 +49,11 @@ export interface Caller {
    * `what` and `database` name the operation in the audit log.
    */
   needs(right: Right, what?: string, database?: string): void;
+  /**
+   * Resolves when `needs` knows of every revocation so far, which requires a majority. Fails with `NOT_READY`. Only stored
+   * tokens can be revoked, so other callers may lack it.
+   */
+  learnRevocations?(): Promise<void>;
   /** Pulls as the subject of its JWT, and returns a cancel function. Every caller with the `sync` right has it. */
   pull?(call: Omit<PullCall, 'subject' | 'user'>, done: Callback<Uint8Array>): () => void;
   /** Audits an admin operation that does not go through `service`. */

@@ -192,6 +192,7 @@ export const logRoutes: readonly AnyRoute[] = [
     path: '/v1/log',
     summary: 'List log entries of this node, by default the most recent ones',
     access: 'observe',
+    confirmsToken: true,
     query: {
       from: 'Index of the first log entry to return',
       limit: `Maximum number of entries, up to ${MAX_ENTRIES}. Default: ${DEFAULT_ENTRIES}`,
@@ -205,6 +206,7 @@ export const logRoutes: readonly AnyRoute[] = [
     path: '/v1/log/search',
     summary: 'Search the committed writes in the log of this node, from the newest backwards',
     access: 'observe',
+    confirmsToken: true,
     query: { ...SEARCH_FIELDS, values: 'If true, include parameter values' },
     response: searchSchema,
     handle: searchLog,

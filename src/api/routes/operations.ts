@@ -62,6 +62,7 @@ export const operationsRoutes: readonly AnyRoute[] = [
     path: '/v1/config/reload',
     summary: 'Reload the configuration of this node',
     access: 'admin',
+    confirmsToken: true,
     response: responseSchema('Reloaded', [], { applied: NAMES, needRestart: NAMES }),
     handle: (call) => respond(call, (node) => node.reload()),
   }),

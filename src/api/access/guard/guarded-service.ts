@@ -52,6 +52,10 @@ export function guardedCaller(
     pull: guardedPull(guard),
     needs: (right, op = right, database) =>
       guard.runChecked(right, null, { op }, () => {}, database),
+    learnRevocations: () =>
+      new Promise((resolve, reject) =>
+        lifetime.whenCurrent((error) => (error ? reject(error) : resolve()), true),
+      ),
     audit: (op) => guard.audit('admin', { op }, null),
     connect: (database, right = 'read') =>
       guard.runChecked(right, null, { op: 'connect' }, () => connect(guard, database)),

@@ -1,6 +1,7 @@
-/** Reads with a stored token at a follower that has not applied the latest entries, in virtual time. */
+/** Requests with a stored token at a follower that has not applied the latest entries, in virtual time. */
 
 import { describe, expect, test } from 'vitest';
+import { createApi } from '../../../src/api/app.ts';
 import type { Client } from '../../../src/client/contract.ts';
 import type { TokenOptions } from '../../../src/client/modules/tokens.ts';
 import type { Node } from '../../../src/node/node.ts';
@@ -37,7 +38,7 @@ async function withLaggingFollower(grant: TokenOptions = READER) {
   replica.awaitCheckpoint();
   await admin.execute('CREATE TABLE later (a)');
   while (!availability.isCatchingUp) await pass(100);
-  return { admin, db, service, pass, resume: () => replica.throttleApplying(0) };
+  return { admin, db, service, late, token, pass, resume: () => replica.throttleApplying(0) };
 }
 
 describe('at a follower that forwards its reads', () => {
@@ -73,6 +74,33 @@ describe('at a follower that forwards its reads', () => {
     await admin.notify('news', 'confidential');
     expect(await error).toMatchObject({ code: 'UNAUTHENTICATED' });
     resume();
+  });
+
+  test.each([
+    ['GET', '/v1/log'],
+    ['GET', '/v1/log/search'],
+    ['POST', '/v1/config/reload'],
+  ])('%s %s is refused after the revocation', async (method, path) => {
+    const { admin, late, token, pass, resume } = await withLaggingFollower({ rights: ['admin'] });
+    const api = createApi({
+      service: late.service,
+      about: { version: '0.0.0' },
+      monotonicMs: () => late.process.platform.clock.monotonicMs(),
+      gate: gateAt(late),
+      operations: {
+        reload: async () => ({ applied: [], needRestart: [] }),
+        slowQueries: async () => ({ queries: [] }),
+      },
+    });
+    const headers = { authorization: `Bearer ${token}` };
+    const status = async () =>
+      (await api.fetch(new Request(`http://localhost${path}`, { method, headers }))).status;
+    expect(await status()).toBe(200);
+    await admin.tokens.revoke('app');
+    expect(await status()).toBe(503);
+    resume();
+    await pass(100);
+    expect(await status()).toBe(401);
   });
 
   test("another token's revocation does not affect a read", async () => {
