@@ -16,7 +16,7 @@ import type { ClusterMachine, StateMachine } from '../../state-machine/contract.
 import { LONG_FUEL_PER_STEP, longFuel } from '../../state-machine/database/fuel.ts';
 import type { Progress } from '../../state-machine/database/offload.ts';
 import type { TrialEnd } from '../../state-machine/database/trial.ts';
-import { tokens } from '../../state-machine/modules/tokens.ts';
+import { storedToken } from '../../state-machine/modules/tokens.ts';
 import { isPostponement } from '../../state-machine/sessions/deferral.ts';
 import { cpuBudget } from '../../state-machine/settings/cpu-budget.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
@@ -59,9 +59,8 @@ export function longWriteSteps({ slowSteps }: ClusterSettings, pages: number): n
 
 /** The name of the stored token in a command's scope. */
 export function tokenName(host: Host, scope: string): string | undefined {
-  const { modules, elapsed } = host.replica.stateMachine.main;
   const id = scope.slice(0, scope.length - tablesPart(scope).length);
-  return modules?.recordsIfAny(tokens)?.committed(id, elapsed)?.name;
+  return storedToken(host.replica.stateMachine.main, id)?.name;
 }
 
 /** Names a database other than `main` in a report. */

@@ -5,9 +5,14 @@ import { createApi } from '../../../src/api/app.ts';
 import type { Client } from '../../../src/client/contract.ts';
 import type { TokenOptions } from '../../../src/client/modules/tokens.ts';
 import type { Node } from '../../../src/node/node.ts';
+import { writeOf } from '../../../src/node/writes/encode-command.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
+import { KEY_HASH_BYTES } from '../../../src/wire/command.ts';
 import { EVENTS } from '../../../src/wire/modules/topics/operations.ts';
-import { all, codeOf, first, gateAt, secured } from '../../support/access.ts';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
+import { all, codeOf, first, gateAt, SECRET, secured } from '../../support/access.ts';
+import { operationBytes } from '../../support/entries.ts';
+import type { VirtualMember } from '../../support/virtual-cluster.ts';
 
 const SCHEMA = "CREATE TABLE t (a); INSERT INTO t VALUES ('confidential')";
 /** Its error quotes the row. */
@@ -39,6 +44,24 @@ async function withLaggingFollower(grant: TokenOptions = READER) {
   await admin.execute('CREATE TABLE later (a)');
   while (!availability.isCatchingUp) await pass(100);
   return { admin, db, service, late, token, pass, resume: () => replica.throttleApplying(0) };
+}
+
+/** Returns a function that sends a request to the member's HTTP API, and resolves with the status. */
+function httpAt(member: VirtualMember) {
+  const api = createApi({
+    service: member.service,
+    about: { version: '0.0.0' },
+    monotonicMs: () => member.process.platform.clock.monotonicMs(),
+    gate: gateAt(member),
+    operations: {
+      reload: async () => ({ applied: [], needRestart: [] }),
+      slowQueries: async () => ({ queries: [] }),
+    },
+  });
+  return async (method: string, path: string, token: string) => {
+    const headers = { authorization: `Bearer ${token}` };
+    return (await api.fetch(new Request(`http://localhost${path}`, { method, headers }))).status;
+  };
 }
 
 describe('at a follower that forwards its reads', () => {
@@ -82,25 +105,46 @@ describe('at a follower that forwards its reads', () => {
     ['POST', '/v1/config/reload'],
   ])('%s %s is refused after the revocation', async (method, path) => {
     const { admin, late, token, pass, resume } = await withLaggingFollower({ rights: ['admin'] });
-    const api = createApi({
-      service: late.service,
-      about: { version: '0.0.0' },
-      monotonicMs: () => late.process.platform.clock.monotonicMs(),
-      gate: gateAt(late),
-      operations: {
-        reload: async () => ({ applied: [], needRestart: [] }),
-        slowQueries: async () => ({ queries: [] }),
-      },
-    });
-    const headers = { authorization: `Bearer ${token}` };
-    const status = async () =>
-      (await api.fetch(new Request(`http://localhost${path}`, { method, headers }))).status;
+    const statusOf = httpAt(late);
+    const status = () => statusOf(method, path, token);
     expect(await status()).toBe(200);
     await admin.tokens.revoke('app');
     expect(await status()).toBe(503);
     resume();
     await pass(100);
     expect(await status()).toBe(401);
+  });
+
+  test('a repeated write gets its recorded result, and a new one is refused', async () => {
+    const { admin, service, resume } = await withLaggingFollower({ rights: ['write'] });
+    const insert = (key: string) =>
+      new Promise<CommandOutcome>((done) =>
+        service.write(
+          {
+            ...writeOf(operationBytes({ op: 'execute', sql: 'INSERT INTO later VALUES (1)' })),
+            key: { scope: '', key, hash: new Uint8Array(KEY_HASH_BYTES) },
+            isRemote: true,
+            timeoutMs: 2000,
+          },
+          done,
+        ),
+      );
+    const { index } = await insert('first');
+    await admin.tokens.revoke('app');
+    expect(await insert('first')).toMatchObject({ ok: true, index });
+    expect(await insert('second')).toMatchObject({ error: { code: 'UNAUTHENTICATED' } });
+    expect(await admin.query('SELECT a FROM later')).toEqual([{ a: 1 }]);
+    resume();
+  });
+
+  test('a token that the follower lacks gets NOT_READY until it has caught up', async () => {
+    const { admin, late, pass, resume } = await withLaggingFollower();
+    const { token } = await admin.tokens.create('new', READER);
+    const admit = async () => gateAt(late).admit(token);
+    expect(await codeOf(admit())).toBe('NOT_READY');
+    resume();
+    await pass(100);
+    expect(await codeOf(admit())).toBe('OK');
   });
 
   test("another token's revocation does not affect a read", async () => {
@@ -120,6 +164,38 @@ describe('at a follower that forwards its reads', () => {
     resume();
     expect((await listed).map(({ name }) => name)).toEqual(['main', 'shop-1']);
   });
+});
+
+test("a revocation at a lagging follower affects only that tenant's reads", async () => {
+  const { cluster, pass } = await secured('tenants', SCHEMA);
+  const leader = cluster.leader()!;
+  const late = cluster.alive.find((member) => member !== leader)!;
+  const { replica, availability } = late.service.inside as Node;
+  const admin = cluster.embedded(leader.id);
+  const reads: (() => Promise<string>)[] = [];
+  for (const name of ['one', 'two']) {
+    await admin.databases.create(name);
+    const { token } = await admin.tokens.create(name, { ...READER, databases: [name] });
+    const db = cluster.connect([late.id], { token, followLeader: false }).database(name);
+    await db.query('SELECT 1');
+    reads.push(() => codeOf(db.query('SELECT * FROM later')));
+  }
+  replica.awaitCheckpoint();
+  for (const name of ['one', 'two']) await admin.database(name).execute('CREATE TABLE later (a)');
+  while (!availability.isCatchingUp) await pass(100);
+  await admin.tokens.revoke('one');
+  expect(await Promise.all(reads.map((read) => read()))).toEqual(['UNAUTHENTICATED', 'OK']);
+  replica.throttleApplying(0);
+});
+
+test('a node without a majority refuses its log to a stored token, but not to the secret', async () => {
+  const { cluster, admin } = await secured('no majority', SCHEMA);
+  const { token } = await admin.tokens.create('app', { rights: ['observe'] });
+  const statusOf = httpAt(cluster.member(1));
+  expect(await statusOf('GET', '/v1/log', token)).toBe(200);
+  cluster.world.network.isolate(cluster.member(1).process.name);
+  expect(await statusOf('GET', '/v1/log', token)).toBe(503);
+  expect(await statusOf('GET', '/v1/log', SECRET)).toBe(200);
 });
 
 test('a new leader that has not applied a token does not refuse it for a follower', async () => {
